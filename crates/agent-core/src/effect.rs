@@ -390,12 +390,12 @@ pub enum Probe {
         /// The instance shares the node's network, so another process may own the port.
         host_network: bool,
     },
-    /// `/bin/sh -c command` inside the container; exit code 0 is a success.
+    /// A command inside the container; exit code 0 is a success.
     Command {
         /// The container of a pod; empty for an app.
         container: String,
-        /// The command line.
-        command: String,
+        /// The program and its arguments.
+        command: Vec<String>,
     },
 }
 

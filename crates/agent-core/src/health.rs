@@ -445,7 +445,7 @@ mod tests {
         let redefined =
             checks.redefined(&[HealthCheck { interval_ms: 500, ..check(8, 1) }], checks.next_number(), START);
         assert_eq!((redefined.health(), redefined.wake_at()), (Health::Healthy, Some(START.plus_ms(500))));
-        let other = HealthKind::Command { value: "true".into() };
+        let other = HealthKind::Command { value: "true".into(), is_exec: false };
         let mut redefined =
             checks.redefined(&[HealthCheck { kind: other, ..check(7, 3) }], checks.next_number(), later);
         assert_eq!((redefined.health(), redefined.wake_at()), (Health::Unknown, Some(later)));

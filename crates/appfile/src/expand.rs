@@ -2,6 +2,7 @@
 //! expands to.
 
 mod autoscale;
+mod exec_health;
 mod ingress;
 
 use super::diagnostic::Diagnostic;
@@ -406,7 +407,8 @@ impl Expander<'_> {
     }
 
     fn health(&mut self) {
-        let Some(health) = self.take("health") else { return };
+        let Some(mut health) = self.take("health") else { return };
+        self.quote_commands(&mut health);
         let names = self.port_names();
         let checks: Vec<Node> = match &health.node.data {
             Data::List(items) => {

@@ -194,13 +194,13 @@ pub(super) const HEALTH: Table = Table::block(
         ("http", "The path to request over HTTP."),
         ("https", "The path to request over HTTPS."),
         ("tcp", "The name of the port to connect to, or `true` for the first port."),
-        ("command", "A shell command to run in the container; exit code 0 means healthy."),
+        ("command", "A shell command, or a list that runs without a shell; exit code 0 means healthy."),
         ("port", "The port to check, by name or number. Defaults to the first port."),
         ("interval", "The interval between checks: `10s`."),
         ("timeout", "A check fails if it takes longer than this."),
         ("grace", "How long failures are ignored after the start."),
         ("delay", "The delay before the first check."),
-        ("maxFailures", "The instance is killed after this many consecutive failures."),
+        ("maxFailures", "The instance is killed after this many consecutive failures; 0 means never."),
     ],
 );
 

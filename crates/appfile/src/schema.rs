@@ -59,6 +59,7 @@ fn short(name: &str) -> Value {
             text(),
             object(names::HEALTH, &|it| match it {
                 "maxFailures" => number(),
+                "command" => either(&[text(), json!({ "type": "array", "items": text_or_number() })]),
                 "tcp" => json!({ "type": ["string", "number", "boolean"] }),
                 "port" | "interval" | "timeout" | "grace" | "delay" => text_or_number(),
                 _ => text(),
@@ -183,7 +184,7 @@ mod tests {
         let app = schema["definitions"]["app"]["properties"].as_object().unwrap();
         assert!(names::APP.keys().all(|key| app[key.name]["description"] == key.help));
         // Legacy and unsupported fields are not suggested.
-        let unproposed = ["check", "executorResources", "ipAddress", "resourceLimits", "storeUrls", "uris"];
+        let unproposed = ["check", "executorResources", "ipAddress", "storeUrls", "uris"];
         let missing = FIELDS.iter().filter(|it| !app.contains_key(**it) && !READ_ONLY_FIELDS.contains(it));
         assert_eq!(missing.copied().collect::<Vec<_>>(), unproposed);
     }

@@ -16,13 +16,13 @@ use serde_json::{Map, Value, json};
 use serde_saphyr::{FlowMap, FlowSeq};
 use wire::definition;
 use wire::parse::Problems;
-use wire::settings::PortSettings;
+use wire::settings::{AppSettings, PortSettings};
 use wire::v2;
 
 type Fields = Map<String, Value>;
 
 /// The output order of fields. Other fields follow.
-const ORDER: [&str; 28] = [
+const ORDER: [&str; 32] = [
     "id",
     "image",
     "build",
@@ -32,11 +32,13 @@ const ORDER: [&str; 28] = [
     "autoscale",
     "cpus",
     "mem",
+    "resourceLimits",
     "disk",
     "network",
     "ports",
     "ingress",
     "health",
+    "routeUnhealthy",
     "env",
     "labels",
     "volumes",
@@ -48,6 +50,8 @@ const ORDER: [&str; 28] = [
     "stopDelay",
     "restart",
     "dependencies",
+    "startsAfter",
+    "requireServiceNames",
     "networks",
     "container",
     "healthChecks",
@@ -79,7 +83,7 @@ pub fn shorten(definition: &Fields) -> Result<Fields, Problems> {
         return Ok(definition.clone());
     }
     prune(&mut app, &means_the_same);
-    for rule in [image, run, sizes, volumes, health, place, update, restart, declared::routes] {
+    for rule in [image, run, sizes, volumes, health, exec_health, place, update, restart, declared::routes] {
         if let Some(shorter) = rule(&app).filter(&means_the_same) {
             app = shorter;
         }
@@ -291,6 +295,21 @@ fn health(app: &Fields) -> Option<Fields> {
     let mut checks = checks?;
     let health = if checks.len() == 1 { checks.remove(0) } else { Value::Array(checks) };
     app.insert("health".to_owned(), health);
+    Some(app)
+}
+
+/// Writes the commands of health checks as lists if they run without a shell.
+fn exec_health(app: &Fields) -> Option<Fields> {
+    let mut app = app.clone();
+    wire::settings::remove(&mut app, &AppSettings::DECLARED.health_exec)?;
+    declared::drop_empty_labels(&mut app);
+    let checks = match app.get_mut("health")? {
+        Value::Array(checks) => &mut checks[..],
+        check => std::slice::from_mut(check),
+    };
+    for command in checks.iter_mut().filter_map(|it| it.get_mut("command")) {
+        *command = json!(shlex::split(command.as_str()?)?);
+    }
     Some(app)
 }
 

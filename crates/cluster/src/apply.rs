@@ -21,6 +21,7 @@ mod policy_enforcement;
 mod report;
 mod routes;
 mod secrets;
+mod service_names;
 mod service_ports;
 mod services;
 mod start_failures;

@@ -788,6 +788,8 @@ pub struct Applied {
     pub volume_notices: Vec<(AppId, VolumeNotice)>,
     /// Why routes of the deployed apps are not served, or not as declared.
     pub route_problems: Vec<(AppId, String)>,
+    /// Why deployed apps cannot reach the apps that they call by name.
+    pub name_problems: Vec<(AppId, String)>,
     /// The events, in order.
     pub events: Vec<Event>,
 }

@@ -403,6 +403,9 @@ pub enum Rejected {
     /// Apps reference services that cannot be resolved.
     #[error("{}", UnresolvedService::list(.0))]
     UnresolvedServices(Vec<UnresolvedService>),
+    /// An app calls others by name, and a node has no gateway that provides the names.
+    #[error("app '{app}' {why}, or set `requireServiceNames: false` if the app does not need them")]
+    NoServiceNames { app: AppId, why: String },
     /// No such server.
     #[error("server {member} does not exist: run `ekiden server list` to list servers")]
     NoMember {

@@ -74,7 +74,7 @@ fn replicas(state: &State, app: &App, first_port: u16) -> Option<Replicas> {
 /// Returns the instances that may receive traffic.
 ///
 /// Stopping instances and those on lost nodes count only while no other does. Their own gateways know whether they
-/// still accept requests, and a lost node may have lost only its agent.
+/// still accept requests, and a lost node may have lost only its agent. Unhealthy instances come last, if the app allows them.
 pub fn endpoints(state: &State, app: &App) -> Vec<Endpoint> {
     let serving = state.instances_of(app).filter(|it| app.is_instance_healthy(it) && app.is_ready(it));
     // No standby can stand in for a primary.
@@ -91,6 +91,10 @@ pub fn endpoints(state: &State, app: &App) -> Vec<Endpoint> {
             !has_old_data && (!state.is_unreachable(it) || it.goal == Goal::Run || is_stand_in)
         };
         chosen.extend(others.into_iter().filter(is_usable));
+    }
+    if chosen.is_empty() && app.current.spec.policy.settings.route_unhealthy() && !app.is_replicated() {
+        let running = state.instances_of(app).filter(|it| it.is_running() && it.goal == Goal::Run);
+        chosen.extend(running.filter(|it| !state.is_unreachable(it)));
     }
     let endpoint = |it: &Arc<Instance>| {
         let spec = &app.versions.get(&it.run).unwrap_or(&app.current).spec;

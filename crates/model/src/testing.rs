@@ -35,6 +35,7 @@ pub fn app(id: &str, n_ports: usize) -> AppSpec {
             network: Network::Bridge,
             ports: vec![port(); n_ports],
             require_ports: false,
+            unlimited_memory: false,
             digests: BTreeMap::new(),
             addresses: BTreeMap::new(),
             mesos: false,

@@ -123,7 +123,7 @@ fn app_in(
     let policy = policy::read(&mut problems, &object, id, &attachment.ports, &container.volumes, settings);
     let instances = object.int(&mut problems, "instances", 0, INSTANCES_MAX).unwrap_or(1) as u32;
     let (env, secret_env) = limits::environment(&mut problems, &object, &secrets);
-    let run = RunSpec {
+    let mut run = RunSpec {
         cmd,
         args,
         user: object.text(&mut problems, "user").filter(|it| !it.is_empty()).map(str::to_owned),
@@ -133,6 +133,7 @@ fn app_in(
         secret_env,
         pull_secret: container.pull_secret,
         resources: limits::resources(&mut problems, &object),
+        unlimited_memory: false,
         image,
         force_pull: container.force_pull,
         parameters: container.parameters,
@@ -147,6 +148,7 @@ fn app_in(
         require_ports: attachment.require_ports,
         pod: None,
     };
+    run.unlimited_memory = unsupported::read_limits(&mut problems, &object, &run.resources);
     let mut spec = AppSpec { id: id.clone(), instances, run: run.into(), policy: policy.into() };
     autoscale::read(&mut problems, &mut spec);
     policy::check_job(&mut problems, &spec);
@@ -155,7 +157,6 @@ fn app_in(
     settings::check_data(&mut problems, &spec, base_ids);
     limits::check_instances(&mut problems, &spec);
     limits::check_definition(&mut problems, &spec);
-    unsupported::check_limits(&mut problems, &object, &spec.run.resources);
     problems.into_result(spec)
 }
 

@@ -28,7 +28,8 @@ pub(super) fn docker(bytes: &[u8]) {
     let settings = Settings { node, agent: 1, address: "10.0.0.1".to_owned(), consul: false, drain_ms: 0 };
     let mut agent = Agent::new(settings, SavedState::default());
     let mut spec = testing::app("/a", 1);
-    spec.policy.health_checks = vec![testing::health_check(HealthKind::Command { value: "true".to_owned() })];
+    spec.policy.health_checks =
+        vec![testing::health_check(HealthKind::Command { value: "true".to_owned(), is_exec: false })];
     let ids = instances();
     let mut assignments = ids.map(|it| testing::assignment(it, spec.clone()));
     let [_, again, last] = &mut assignments;

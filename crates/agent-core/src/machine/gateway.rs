@@ -42,8 +42,8 @@ impl Agent {
                 Some(spec) => addresses(spec, &assignment.ports, ip, access),
                 None => before.map(|it| it.ports.clone()).unwrap_or_default(),
             };
-            let was_used = before.is_some_and(|it| it.state != InstanceState::Unavailable);
-            let state = state(known, was_used, serving.contains(&assignment.app));
+            let before = before.map_or(InstanceState::Unavailable, |it| it.state);
+            let state = state(known, before, serving.contains(&assignment.app));
             let (instance, app, version) = (known.id(), assignment.app.clone(), assignment.version);
             Some(LocalInstance { instance, app, version, ip, pid: None, ports, state })
         };
@@ -71,16 +71,25 @@ fn is_ready(known: &TrackedInstance) -> bool {
 }
 
 /// Applies the rules of Consul registration, and also requires readiness before an instance's first request.
-fn state(known: &TrackedInstance, was_used: bool, app_has_serving: bool) -> InstanceState {
+fn state(known: &TrackedInstance, before: InstanceState, app_has_serving: bool) -> InstanceState {
     if known.assignment.stop {
+        let was_used = before != InstanceState::Unavailable;
         let is_over = known.stopping || known.drain.is_some_and(|it| it.is_finished());
         return if was_used && !is_over { InstanceState::Draining } else { InstanceState::Unavailable };
     }
+    let was_used = before == InstanceState::Serving;
     let is_last = known.missed_one() && !app_has_serving;
     let is_unchecked = known.is_running() && known.is_discoverable() && known.health() == Health::Unknown;
     let serves =
         if was_used { known.is_serving() || is_last || is_unchecked } else { known.is_serving() && is_ready(known) };
-    if serves { InstanceState::Serving } else { InstanceState::Unavailable }
+    let routes_unhealthy = || known.assignment.spec.as_ref().is_some_and(|it| it.policy.settings.route_unhealthy());
+    if serves {
+        InstanceState::Serving
+    } else if known.is_running() && known.is_discoverable() && routes_unhealthy() {
+        InstanceState::Draining
+    } else {
+        InstanceState::Unavailable
+    }
 }
 
 /// Returns the address of each port, or none at all if one of them is unreachable.

@@ -68,8 +68,8 @@ impl ProbeRoute<'_> {
             (HealthKind::Tcp { .. }, Some((host, port))) => {
                 Ok(Probe::Tcp { host, port, forwarded_to, host_network: self.is_on_host })
             }
-            (HealthKind::Command { value }, _) => {
-                Ok(Probe::Command { container: check.container.clone(), command: value.clone() })
+            (HealthKind::Command { .. }, _) => {
+                Ok(Probe::Command { container: check.container.clone(), command: check.kind.argv() })
             }
             (_, None) => Err("no such port".to_owned()),
         }

@@ -134,11 +134,11 @@ fn health_checks_target_the_right_address() {
         (tcp(CheckPort::Index(0)), false, None, &host, connect("10.0.0.1", 31_000, None, true)),
         (http(CheckPort::Index(7)), false, None, &bridge, Err("no such port")),
         (
-            HealthKind::Command { value: "true".into() },
+            HealthKind::Command { value: "true".into(), is_exec: false },
             false,
             None,
             &bridge,
-            Ok(Probe::Command { container: "side".into(), command: "true".into() }),
+            Ok(Probe::Command { container: "side".into(), command: ["/bin/sh", "-c", "true"].map(Into::into).into() }),
         ),
     ] {
         let mut spec = testing::app("/web", 1);
@@ -196,7 +196,7 @@ fn stays_registered_while_new_checks_are_on_trial() {
         spec.policy.health_checks = checks;
         Assignment { started: true, policy: POLICY, ..testing::assignment(instance(1), spec) }
     };
-    let command = HealthKind::Command { value: "true".into() };
+    let command = HealthKind::Command { value: "true".into(), is_exec: false };
     let tell = |desk: &mut Harness, input| {
         desk.agent.handle(input, desk.now);
         published(&desk.agent.drain())

@@ -105,6 +105,20 @@ fn follows_health_checks_but_keeps_the_last_instance_after_one_failure() {
 }
 
 #[test]
+fn an_unhealthy_instance_is_the_last_resort_if_its_app_allows_that() {
+    let mut spec = testing::app("/web", 1);
+    spec.policy.health_checks = vec![testing::health_check(HealthKind::Tcp { port: CheckPort::Index(0) })];
+    spec.policy.settings.route_unhealthy = true.into();
+    let (mut it, mut list) = (started(spec, &[31_000], running()), Vec::new());
+    assert_eq!(state(&it, &mut list), InstanceState::Draining);
+    assert_eq!(state(&it, &mut list), InstanceState::Draining);
+    it.acknowledge();
+    it.advance(60_000);
+    it.feed(Input::Probed { instance: instance(1), check: 0, outcome: ProbeOutcome::Success });
+    assert_eq!(state(&it, &mut list), InstanceState::Serving);
+}
+
+#[test]
 fn keeps_instances_while_docker_or_the_agent_restarts() {
     let (mut it, list) = serving();
     it.feed(Input::ListFailed { message: "connection refused".into() });

@@ -76,7 +76,7 @@ pub(super) fn succeeded(action: &str, result: OperationResult) -> Result<(), Str
 /// never passes here, so the anonymize command runs in any case.
 async fn wait_until_healthy(docker: &Docker, assignment: &Assignment) {
     for check in assignment.spec.iter().flat_map(|it| &it.policy.health_checks) {
-        let HealthKind::Command { value } = &check.kind else { continue };
+        let HealthKind::Command { value, .. } = &check.kind else { continue };
         let passes = async {
             // An error or a missing exit code means that the container is gone.
             while matches!(execute(docker, assignment.instance, value).await.0, Ok(Some(1..))) {

@@ -40,7 +40,8 @@ impl CheckOutput {
     pub(super) fn describe_exit(&self, code: i64, redactor: Option<&Redactor>) -> String {
         let text = String::from_utf8_lossy(&self.bytes);
         if matches!(code, 126 | 127) && text.contains("/bin/sh") && text.contains("no such file or directory") {
-            return "its image has no /bin/sh, which a COMMAND check needs: use an HTTP or a TCP check".to_owned();
+            return "its image has no /bin/sh, which a COMMAND check needs: use an HTTP or a TCP check, or in an app file \
+                    `command: [program, argument]`".to_owned();
         }
         self.append_to(format!("the command exited with code {code}"), redactor)
     }

@@ -39,7 +39,7 @@ struct TrackerState {
     issued: u64,
     active_tags: BTreeSet<String>,
     /// Exec IDs of timed-out commands that the agent cannot kill, by instance, container and command line.
-    unkillable: BTreeMap<(InstanceId, String, String), String>,
+    unkillable: BTreeMap<(InstanceId, String, Vec<String>), String>,
     /// Zombie processes by instance.
     zombies: BTreeMap<InstanceId, BTreeSet<processes::ProcessKey>>,
 }
@@ -98,17 +98,17 @@ impl ExecTracker {
 }
 
 impl Docker {
-    /// Runs a shell command in a container and maps its exit code to a check outcome. Docker's own failures do not
+    /// Runs a program in a container and maps its exit code to a check outcome. Docker's own failures do not
     /// count against the instance. Kills all of the command's processes before returning.
     pub(crate) async fn run_check_command(
         &self,
         instance: InstanceId,
         container: &str,
-        command: &str,
+        command: &[String],
         deadline: Duration,
         redactor: Option<&Redactor>,
     ) -> ProbeOutcome {
-        let key = (instance, container.to_owned(), command.to_owned());
+        let key = (instance, container.to_owned(), command.to_vec());
         let left = self.inner.inside.lock().unkillable.get(&key).cloned();
         if let Some(exec) = left {
             let before = self.call("exec", READ_DEADLINE, |it| it.inspect_exec(&exec)).await;
@@ -123,9 +123,8 @@ impl Docker {
             return ProbeOutcome::Failure(message);
         }
         let marked = self.inner.inside.new_tag();
-        let shell = ["/bin/sh", "-c", command];
         let config = CreateExecOptions {
-            cmd: Some(shell.iter().map(|it| (*it).to_owned()).collect()),
+            cmd: Some(command.to_vec()),
             env: Some(vec![format!("{}={}", processes::TAG_VAR, marked.tag)]),
             attach_stdout: Some(true),
             attach_stderr: Some(true),

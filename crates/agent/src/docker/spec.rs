@@ -1,6 +1,6 @@
 //! Builds the container definitions for an instance; `docker.rs` sends them.
 //!
-//! The environment variables match Marathon's (`docs/reference/api-v2.md`). Memory is a hard limit. CPU is a share, so idle
+//! The environment variables match Marathon's (`docs/reference/api-v2.md`). Memory is a hard limit by default. CPU is a share, so idle
 //! cores are available to any container and requests matter only under contention.
 
 use super::bind_mounts::StagingDir;
@@ -211,7 +211,8 @@ fn container(
         None => (None, (!run.args.is_empty()).then(|| run.args.clone())),
     };
     let env = environment(assignment, spec, &place.address)?;
-    let mut host_config = host_config(run.resources, place);
+    let limits = if run.unlimited_memory { Resources { memory_bytes: 0, ..run.resources } } else { run.resources };
+    let mut host_config = host_config(limits, place);
     host_config.network_mode = Some(network_mode(&run.network)?);
     let wanted = mounts(assignment, run, place)?.apply_to(&mut host_config);
     let mut body = ContainerCreateBody {

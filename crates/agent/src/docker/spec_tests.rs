@@ -712,3 +712,11 @@ fn pod_has_pause_container_and_shared_network() {
     assert!(matches!(inside, SpecError::Volume(VolumeError::ContainerPath { .. })));
     assert!(matches!(hostile(|it| it.containers[1].image.clear()), SpecError::NoImage { .. }));
 }
+
+#[test]
+fn unlimited_memory_sets_no_limit() {
+    let mut spec = spec();
+    assert!(build_one(spec.clone(), &[]).unwrap()["HostConfig"]["Memory"].is_number());
+    spec.run.unlimited_memory = true;
+    assert_eq!(build_one(spec, &[]).unwrap()["HostConfig"]["Memory"], Value::Null);
+}

@@ -37,9 +37,13 @@ impl Prober {
     ) -> OfflineProbe {
         let deadline = Duration::from_millis(check.timeout_ms);
         let port = match &check.kind {
-            HealthKind::Command { value } => {
+            HealthKind::Command { .. } => {
+                let command = check.kind.argv();
                 let redactor = redactor_for(&assignment.secrets.values().collect::<Vec<_>>());
-                return match docker.run_check_command(assignment.instance, "", value, deadline, Some(&redactor)).await {
+                return match docker
+                    .run_check_command(assignment.instance, "", &command, deadline, Some(&redactor))
+                    .await
+                {
                     ProbeOutcome::Success => OfflineProbe::Passed,
                     ProbeOutcome::Failure(cause) => OfflineProbe::Failed(cause),
                     _ => OfflineProbe::Failed("the command could not be run".to_owned()),

@@ -174,7 +174,7 @@ async fn registers_only_healthy_instances() {
         vec![check(HealthKind::Http { path: "/ok".into(), port: CheckPort::Index(0), ignore_1xx: false, tls: false })];
     let never = {
         let mut spec = app("sleep 1000");
-        spec.policy.health_checks = vec![check(HealthKind::Command { value: "false".into() })];
+        spec.policy.health_checks = vec![check(HealthKind::Command { value: "false".into(), is_exec: false })];
         spec
     };
     let (first, second, third) = (scheduler.launch(spec.clone()), scheduler.launch(spec), scheduler.launch(never));

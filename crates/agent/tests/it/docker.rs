@@ -21,7 +21,7 @@ async fn instance_lifecycle() {
     let mut spec = app(WEB);
     let http =
         |path: &str| HealthKind::Http { path: path.into(), port: CheckPort::Index(0), ignore_1xx: false, tls: false };
-    let command = HealthKind::Command { value: "test -f /tmp/www/ok".into() };
+    let command = HealthKind::Command { value: "test -f /tmp/www/ok".into(), is_exec: false };
     spec.policy.health_checks =
         vec![check(http("/ok")), check(HealthKind::Tcp { port: CheckPort::Index(0) }), check(command)];
     let (first, second) = (scheduler.launch(spec.clone()), scheduler.launch(spec));
@@ -162,7 +162,7 @@ async fn identifies_renamed_container_on_renamed_node() {
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
     let agent = RunningAgent::new(scheduler.args(dir.path()));
     let mut spec = app("exec sleep 1000");
-    spec.policy.health_checks = vec![check(HealthKind::Command { value: "true".into() })];
+    spec.policy.health_checks = vec![check(HealthKind::Command { value: "true".into(), is_exec: false })];
     let (kept, orphan) = (scheduler.launch(spec.clone()), scheduler.launch(spec));
     scheduler.assign(&[kept.clone(), orphan.clone()]);
     for it in [&kept, &orphan] {
@@ -440,7 +440,7 @@ async fn adopts_containers_with_legacy_names() {
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
     let mut spec = app("exec sleep 1000");
-    spec.policy.health_checks = vec![check(HealthKind::Command { value: "true".into() })];
+    spec.policy.health_checks = vec![check(HealthKind::Command { value: "true".into(), is_exec: false })];
     // The previous agent stopped before reporting either container, and had started only the first.
     let launched = [scheduler.launch(spec.clone()), scheduler.launch(spec)];
     let names = launched.each_ref().map(|it| it.instance.to_string());

@@ -40,7 +40,7 @@ pub(crate) fn pod() -> AppSpec {
     let volumes = vec![PodVolume { name: "shared".into(), host_path: None, secret: None }];
     spec.run.pod = Some(Pod { containers: vec![container("web", web, 1), container("side", side, 0)], volumes });
     let http = HealthKind::Http { path: "/ok".into(), port: CheckPort::Index(0), ignore_1xx: false, tls: false };
-    let command = HealthKind::Command { value: "test $WHO = side".into() };
+    let command = HealthKind::Command { value: "test $WHO = side".into(), is_exec: false };
     spec.policy.health_checks = vec![check(http), model::HealthCheck { container: "side".into(), ..check(command) }];
     spec
 }

@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 /// An app that sleeps, with one COMMAND check every half second.
 fn checked(command: &str) -> AppSpec {
     let mut spec = app("exec sleep 1000");
-    let check = check(HealthKind::Command { value: command.into() });
+    let check = check(HealthKind::Command { value: command.into(), is_exec: false });
     spec.policy.health_checks =
         vec![HealthCheck { interval_ms: 500, timeout_ms: 500, max_failures: 1_000_000, grace_ms: 0, ..check }];
     spec

@@ -334,6 +334,7 @@ fn rejection(rejected: &Rejected) -> (StatusCode, ErrorBody) {
         | Rejected::Replicas { .. }
         | Rejected::PolicyViolations(_)
         | Rejected::UnresolvedServices(_)
+        | Rejected::NoServiceNames { .. }
         | Rejected::VolumeTaken { .. } => StatusCode::UNPROCESSABLE_ENTITY,
         Rejected::Exists { .. }
         | Rejected::RotationBlocked { .. }

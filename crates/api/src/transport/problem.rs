@@ -162,7 +162,7 @@ fn rejection_code(rejected: &Rejected) -> Code {
         Rejected::ReleaseExists { .. } => Code::ReleaseExists,
         Rejected::NoRunPolicy { .. } => Code::NoRunPolicy,
         Rejected::TooManyRunPolicies => Code::TooManyRunPolicies,
-        Rejected::UnresolvedServices(_) => Code::UnresolvedService,
+        Rejected::UnresolvedServices(_) | Rejected::NoServiceNames { .. } => Code::UnresolvedService,
         Rejected::NoEnvironment { .. } => Code::NoEnvironment,
         Rejected::InvalidEnvironment { .. } => Code::EnvironmentConflict,
         Rejected::TooManyEnvironments => Code::TooManyEnvironments,

@@ -69,7 +69,7 @@ pub(crate) fn add_location_of(response: &mut Response, request: &Request, path: 
     }
 }
 
-/// Adds a warning for each Consul service name that two apps now share, each route problem, each app that lost settings,
+/// Adds a warning for each Consul service name that two apps now share, each route or name problem, each app that lost settings,
 /// and each app that starts on new volumes.
 pub(crate) fn with_applied_warnings(mut warnings: Vec<Warning>, applied: &Applied) -> Vec<Warning> {
     for SharedService { app, service, other } in &applied.shared_services {
@@ -77,7 +77,7 @@ pub(crate) fn with_applied_warnings(mut warnings: Vec<Warning>, applied: &Applie
         let message = format!("shares the Consul service name '{service}' with app '{other}'");
         warnings.push(Warning { path: app.to_string(), message, has_no_effect: false });
     }
-    for (app, message) in &applied.route_problems {
+    for (app, message) in applied.route_problems.iter().chain(&applied.name_problems) {
         warnings.push(Warning { path: app.to_string(), message: message.clone(), has_no_effect: false });
     }
     for event in &applied.events {

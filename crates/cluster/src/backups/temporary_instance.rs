@@ -200,7 +200,7 @@ fn isolated(state: &State, original: &AppSpec) -> AppSpec {
     spec.run.parameters.push(("oom-score-adj".to_owned(), "1000".to_owned()));
     if let Some(command) = original.policy.settings.backup_check.get() {
         spec.policy.health_checks = vec![HealthCheck {
-            kind: HealthKind::Command { value: command.clone() },
+            kind: HealthKind::Command { value: command.clone(), is_exec: false },
             container: String::new(),
             mesos: false,
             grace_ms: CHECK_GRACE_MS,

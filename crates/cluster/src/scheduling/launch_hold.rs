@@ -1,7 +1,7 @@
 //! Reasons not to launch a missing instance, although a node may have capacity for it.
 
 use crate::state::State;
-use model::{App, MissingCause, MissingVolume, NodeId, NodeStatus};
+use model::{App, AppId, MissingCause, MissingVolume, NodeId, NodeStatus, PathId};
 
 /// Why an app's launches wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,6 +14,8 @@ pub enum LaunchHold {
     Orphans(u32),
     /// Its previous instance has not stopped yet, and only one may write at a time.
     PreviousWriter,
+    /// It starts after this app, which the same deployment step has not started yet.
+    NotStarted(AppId),
 }
 
 impl LaunchHold {
@@ -29,6 +31,9 @@ impl LaunchHold {
             if n > 0 {
                 return Some(Self::Orphans(n));
             }
+        }
+        if let Some(other) = awaited_start(state, app) {
+            return Some(Self::NotStarted(other));
         }
         if !is_resident {
             return None;
@@ -56,7 +61,7 @@ impl LaunchHold {
         match self {
             Self::ClusterRestore | Self::NodeUnreported(_) => Some("cluster restore"),
             Self::Orphans(_) => Some("orphans"),
-            Self::PreviousWriter => None,
+            Self::PreviousWriter | Self::NotStarted(_) => None,
         }
     }
 
@@ -71,8 +76,26 @@ impl LaunchHold {
                     .to_owned()
             }
             Self::PreviousWriter => "waiting for its previous instance to stop".to_owned(),
+            Self::NotStarted(other) => format!("waiting for {other} to start"),
         }
     }
+}
+
+/// Returns an app in `startsAfter` that has no running instance and is being deployed together with `app`.
+fn awaited_start(state: &State, app: &App) -> Option<AppId> {
+    let names = app.current.spec.policy.settings.starts_after.text()?;
+    let step = state.change_of(app).filter(|it| !it.settled && app.held.is_none())?.step;
+    let group = app.id.group();
+    let others = names.split(',').filter_map(|name| PathId::parse_in(&group, name.trim()).ok());
+    let mut others = others.filter_map(|path| state.live_app(&path.as_app()));
+    let is_starting = |other: &App| {
+        other.id != app.id
+            && other.deployment == app.deployment
+            && state.change_of(other).is_some_and(|it| it.step == step && !it.settled)
+            && other.desired_count() > 0
+            && !state.instances_of(other).any(|it| it.is_running())
+    };
+    others.find(|other| is_starting(other)).map(|other| other.id.clone())
 }
 
 /// Explains why an app does not have a volume.

@@ -8,6 +8,7 @@
 use crate::command::Step;
 use crate::event::Event;
 use crate::scheduling::explain;
+use crate::scheduling::launch_hold::LaunchHold;
 use crate::scheduling::move_benefit;
 use crate::scheduling::place::{self, Placement, PlannedCapacity};
 use crate::scheduling::pull_first::Hold;
@@ -47,6 +48,8 @@ pub struct WorkQueue {
     timers: Timers<AppId>,
     /// Apps that lack capacity. They are revisited when capacity may have been freed.
     waiting: BTreeSet<AppId>,
+    /// Apps that wait for another app to start. They are revisited when an instance changes.
+    awaiting_start: BTreeSet<AppId>,
     /// Deployment progress deadlines.
     deadlines: Timers<DeploymentId>,
     /// Cordon expiries.
@@ -168,6 +171,9 @@ impl WorkQueue {
     /// Queues the work that these events cause. `state` is the state after them.
     pub fn on_events(&mut self, state: &State, events: &[Event]) {
         for event in events {
+            if matches!(event, Event::InstanceChanged { .. } | Event::DeploymentSettled { .. }) {
+                self.due.append(&mut self.awaiting_start);
+            }
             match event {
                 Event::AppPut { version, .. } => self.add(version.spec.id.clone()),
                 Event::DeploymentStarted { deployment } => {
@@ -375,6 +381,15 @@ impl WorkQueue {
         hold
     }
 
+    /// Remembers to revisit an app whose launches wait.
+    fn note_hold(&mut self, app: AppId, hold: &LaunchHold) {
+        if matches!(hold, LaunchHold::NotStarted(_)) {
+            self.awaiting_start.insert(app);
+        } else {
+            self.waiting.insert(app);
+        }
+    }
+
     fn set_deadline(&mut self, deployment: &Deployment) {
         if let Some(due) = deployment.due() {
             self.deadlines.set(due, deployment.id);
@@ -449,8 +464,8 @@ pub fn plan(state: &State, agenda: &mut WorkQueue, now: ClusterTime) -> Plan {
     {
         let Some(app) = state.app(&id) else { continue };
         let mut decision = rollout::decide(state, app, now);
-        if decision.hold.is_some() {
-            agenda.waiting.insert(id.clone());
+        if let Some(hold) = &decision.hold {
+            agenda.note_hold(id.clone(), hold);
         }
         // A rolling update has its own limits.
         if !app.is_rolling_out() {

@@ -181,6 +181,9 @@ pub const STORED_IMAGES: u32 = 12;
 /// Adds the cluster settings.
 const NODE_DEFAULTS: u32 = 12;
 
+/// Apps without a memory limit.
+const UNLIMITED_MEMORY: u32 = 12;
+
 /// Adds replicated services.
 pub(crate) const REPLICAS: u32 = 12;
 
@@ -315,6 +318,7 @@ fn required_for_app(spec: &AppSpec) -> u32 {
     let settings = &spec.policy.settings;
     let declared = settings.entries().map(|entry| entry.declaration.requires).max().unwrap_or(1);
     let implied = match spec {
+        _ if spec.run.unlimited_memory => UNLIMITED_MEMORY,
         _ if spec.release_command().is_some() && !has_job() => JOB_GATES,
         _ if settings.has_routes() => GATEWAYS,
         _ if !spec.run.named_services().is_empty() => ADDRESSES,

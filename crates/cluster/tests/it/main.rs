@@ -24,6 +24,7 @@ mod scheduling;
 mod secrets;
 mod service_names;
 mod services;
+mod starting_together;
 mod storage;
 mod stored_text;
 mod support;

@@ -158,6 +158,12 @@ impl RunPolicy {
                 found.push(("parameters", format!("it requests {ask}; {}", describe_allowed(&allowed.0))));
             }
         }
+        if run.unlimited_memory && self.quota.memory_bytes.is_some() {
+            found.push((
+                "mem",
+                "its memory must be limited under a quota: remove 'resourceLimits' and set 'mem'".to_owned(),
+            ));
+        }
         if self.no_root {
             // Docker's `user` option overrides the app's field.
             let option = run.parameters.iter().rev().find(|it| it.0 == "user").map(|it| &it.1);

@@ -153,6 +153,9 @@ pub struct RunSpec {
     pub pull_secret: Option<String>,
     /// The resources of each instance.
     pub resources: Resources,
+    /// The memory in `resources` is only reserved, and the container may use more.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub unlimited_memory: bool,
     /// Image reference, such as `registry.example/pay-api:1.2`; empty for [`crate::Settings::command_image`].
     pub image: String,
     /// The `sha256:…` digests that image names resolved to when this was accepted, if available. They keep all

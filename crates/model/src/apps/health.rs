@@ -92,11 +92,23 @@ pub enum HealthKind {
     },
     /// A TCP connection that opens is a success.
     Tcp { port: CheckPort },
-    /// `/bin/sh -c value` inside the container; exit code 0 is a success.
+    /// A command inside the container; exit code 0 is a success.
     Command {
         /// The command line.
         value: String,
+        /// The line is split into a program and its arguments, instead of being passed to `/bin/sh -c`.
+        #[serde(default, skip_serializing_if = "crate::is_default")]
+        is_exec: bool,
     },
+}
+
+impl HealthKind {
+    /// Returns the program and arguments that a command check runs, or nothing for another check.
+    pub fn argv(&self) -> Vec<String> {
+        let Self::Command { value, is_exec } = self else { return Vec::new() };
+        let words = is_exec.then(|| shlex::split(value)).flatten();
+        words.unwrap_or_else(|| vec!["/bin/sh".to_owned(), "-c".to_owned(), value.clone()])
+    }
 }
 
 /// The port a probe goes to.

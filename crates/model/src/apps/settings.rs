@@ -58,6 +58,19 @@ declare! {
         deregister_after_failures: u32 { label: "EKIDEN_LEAVE_AFTER", kind: POSITIVE },
         /// More short names of the app, separated by commas.
         service_aliases: String { label: "EKIDEN_SERVICE_ALIASES", kind: Kind::Text },
+        /// Whether a deploy fails if a node has no gateway that provides service names. By default, it fails for an app
+        /// of a version 2 file whose variables name another app.
+        require_service_names: bool {
+            key: "requireServiceNames", label: "EKIDEN_REQUIRE_SERVICE_NAMES", kind: Kind::Flag, requires: 12
+        },
+        /// Whether running instances receive traffic while none is healthy.
+        route_unhealthy: bool {
+            key: "routeUnhealthy", label: "EKIDEN_ROUTE_UNHEALTHY", kind: Kind::Flag, default: "false", requires: 12
+        },
+        /// Apps of the same group, separated by commas. In a deployment step, this app waits until they run, healthy or not.
+        starts_after: String { key: "startsAfter", label: "EKIDEN_STARTS_AFTER", kind: Kind::Text, requires: 12 },
+        /// Whether an app's health check commands are a program and its arguments, quoted as in a shell but run without one.
+        health_exec: bool { label: "EKIDEN_HEALTH_EXEC", kind: Kind::Flag, default: "false", requires: 12 },
 
         /// The fewest instances, at least 1.
         autoscale_min: u32 { key: "autoscale.min", label: "EKIDEN_AUTOSCALE_MIN", kind: INSTANCES, default: "1" },

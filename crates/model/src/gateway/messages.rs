@@ -146,7 +146,8 @@ pub enum InstanceState {
     Unavailable,
     /// It is healthy and ready.
     Serving,
-    /// It is about to stop. It receives only requests that no other instance can take, until it has drained.
+    /// It receives only requests that no other instance can take. It is about to stop, or it is not healthy and its app
+    /// sets `routeUnhealthy`.
     Draining,
 }
 

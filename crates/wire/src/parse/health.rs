@@ -4,6 +4,7 @@ use super::Problems;
 use super::duplicates::Seen;
 use super::limits::SECONDS_MAX;
 use super::read::Object;
+use model::settings::{AppSettings, SettingValue as _, Words};
 use model::{CheckPort, HealthCheck, HealthKind, PortSpec};
 
 const KNOWN: &[&str] = &[
@@ -24,9 +25,22 @@ const KNOWN: &[&str] = &[
 const PROTOCOLS: &[&str] = &["HTTP", "HTTPS", "TCP", "COMMAND", "MESOS_TCP", "MESOS_HTTP", "MESOS_HTTPS"];
 
 /// Reads `healthChecks` (RAML `AppHealthCheck`) of an app with these ports.
-pub(super) fn read(problems: &mut Problems, app: &Object, ports: &[PortSpec]) -> Vec<HealthCheck> {
+pub(super) fn read(
+    problems: &mut Problems,
+    app: &Object,
+    ports: &[PortSpec],
+    settings: &AppSettings,
+) -> Vec<HealthCheck> {
     let objects = app.objects(problems, "healthChecks").unwrap_or_default();
-    let checks: Vec<HealthCheck> = objects.iter().filter_map(|it| check(problems, it, ports)).collect();
+    let mut checks: Vec<HealthCheck> = objects.iter().filter_map(|it| check(problems, it, ports)).collect();
+    for check in checks.iter_mut().filter(|_| settings.health_exec()) {
+        if let HealthKind::Command { value, is_exec } = &mut check.kind {
+            *is_exec = true;
+            if let Err(why) = Words::parse(value) {
+                problems.invalid(&app.at("healthChecks"), format!("a command {why}"));
+            }
+        }
+    }
     let mut seen = Seen::new();
     if checks.iter().any(|it| !seen.is_new(it)) {
         problems.invalid(&app.at("healthChecks"), "must not contain the same check twice");
@@ -78,7 +92,7 @@ fn kind(problems: &mut Problems, object: &Object, protocol: &str, ports: &[PortS
         if value.is_none_or(str::is_empty) {
             problems.invalid(&object.at("command"), "a COMMAND check needs a command: {\"value\": \"…\"}");
         }
-        return Some(HealthKind::Command { value: value?.to_owned() });
+        return Some(HealthKind::Command { value: value?.to_owned(), is_exec: false });
     }
     if ignore_1xx && !matches!(protocol, "HTTP" | "HTTPS") {
         problems.invalid(&object.at("ignoreHttp1xx"), "only applies to HTTP and HTTPS checks");

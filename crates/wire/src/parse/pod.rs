@@ -129,6 +129,7 @@ pub fn pod(
         network,
         ports: parts.iter().flat_map(|it| it.ports.clone()).collect(),
         require_ports: false,
+        unlimited_memory: false,
         pod: Some(Pod { containers: parts.into_iter().map(|it| it.container).collect(), volumes }),
     };
     let mut spec = AppSpec { id: id.clone(), instances, run: run.into(), policy: policy.into() };
@@ -514,7 +515,7 @@ fn check_kind(
             CommandForm::Shell(line) => line,
             CommandForm::Argv(argv) => shell::argv_to_command(&argv),
         };
-        return Some(HealthKind::Command { value });
+        return Some(HealthKind::Command { value, is_exec: false });
     }
     let http = check.object(problems, "http")?;
     http.check_known(problems, &["endpoint", "path", "scheme"]);

@@ -31,10 +31,10 @@ pub(super) fn read(
     let (labels, own_settings) = super::settings::read(problems, app);
     Policy {
         labels,
-        settings: own_settings,
         preview: model::settings::PreviewRecord::default(),
         constraints: constraints(problems, app),
-        health_checks: health::read(problems, app, ports),
+        health_checks: health::read(problems, app, ports, &own_settings),
+        settings: own_settings,
         readiness_checks: readiness::read(problems, app, ports),
         dependencies: paths::dependencies(problems, app, &PathId::from(id)).unwrap_or_default(),
         upgrade: upgrade(problems, app, is_bound, is_resident),

@@ -108,9 +108,9 @@ pub(super) fn check_docker(problems: &mut Problems, docker: &Object) {
     check_all(problems, docker, DOCKER_FIELDS);
 }
 
-/// Rejects `resourceLimits` that differ from the actual ones: CPU is unlimited, and memory is limited to `mem`.
-pub(super) fn check_limits(problems: &mut Problems, app: &Object, resources: &Resources) {
-    let Some(limits) = app.object(problems, "resourceLimits") else { return };
+/// Returns whether `resourceLimits` removes the memory limit. Rejects a CPU limit, and a memory limit other than `mem`.
+pub(super) fn read_limits(problems: &mut Problems, app: &Object, resources: &Resources) -> bool {
+    let Some(limits) = app.object(problems, "resourceLimits") else { return false };
     limits.check_known(problems, &["cpus", "mem"]);
     let is_unlimited = |it: &Value| it.as_str().is_some_and(|it| it.eq_ignore_ascii_case("unlimited"));
     if limits.get("cpus").is_some_and(|it| !is_unlimited(it)) {
@@ -119,12 +119,13 @@ pub(super) fn check_limits(problems: &mut Problems, app: &Object, resources: &Re
     }
     let mib = resources.memory_bytes as f64 / 1_048_576.0;
     let is_asked_for = |it: &Value| it.as_f64().is_some_and(|it| (it - mib).abs() < 1e-6);
-    if limits.get("mem").is_some_and(|it| !is_asked_for(it)) {
+    if limits.get("mem").is_some_and(|it| !is_asked_for(it) && !is_unlimited(it)) {
         problems.invalid(
             &limits.at("mem"),
-            "the memory limit must equal the app's 'mem': remove this field and set 'mem' instead",
+            "the memory limit must equal the app's 'mem' or be \"unlimited\": remove this field and set 'mem' instead",
         );
     }
+    limits.get("mem").is_some_and(is_unlimited)
 }
 
 pub(super) fn check_all(problems: &mut Problems, object: &Object, refused: &[(&str, &str)]) {

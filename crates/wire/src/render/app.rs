@@ -55,6 +55,7 @@ pub fn app(version: &AppVersion) -> v2::App {
             relaunch_escalation_timeout_seconds: it.escalation_s,
             task_lost_behavior: if it.relaunch { "RELAUNCH_AFTER_TIMEOUT" } else { "WAIT_FOREVER" }.to_owned(),
         }),
+        resource_limits: run.unlimited_memory.then(|| v2::ResourceLimits { mem: Some("unlimited".into()) }),
         role: policy.role.clone(),
         task_kill_grace_period_seconds: policy.kill_grace_ms.map(|it| it / 1000),
         tty: run.tty.then_some(true),
@@ -93,7 +94,7 @@ pub fn health_check(check: &HealthCheck) -> v2::HealthCheck {
             (if *tls { "HTTPS" } else { "HTTP" }, None, Some(path), Some(*port), Some(*ignore_1xx))
         }
         HealthKind::Tcp { port } => ("TCP", None, None, Some(*port), None),
-        HealthKind::Command { value } => ("COMMAND", Some(value), None, None, None),
+        HealthKind::Command { value, .. } => ("COMMAND", Some(value), None, None, None),
     };
     v2::HealthCheck {
         command: command.map(|it| v2::Command { value: it.clone() }),

@@ -173,7 +173,7 @@ fn health_check(spec: &AppSpec, check: &HealthCheck) -> v2::PodHealthCheck {
             });
         }
         HealthKind::Tcp { port } => printed.tcp = Some(v2::PodTcpCheck { endpoint: endpoint(port) }),
-        HealthKind::Command { value } => {
+        HealthKind::Command { value, .. } => {
             let command = match shell::command_to_argv(value) {
                 Some(argv) => v2::PodCommand::Argv { argv },
                 None => v2::PodCommand::Shell { shell: value.clone() },

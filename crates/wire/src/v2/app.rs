@@ -73,6 +73,9 @@ pub struct App {
     /// Marathon's node-loss settings for apps with persistent volumes. Stored but ignored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub residency: Option<Residency>,
+    /// Present if instances may use more memory than `mem`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resource_limits: Option<ResourceLimits>,
     /// The resource role. Default: `*`.
     pub role: String,
     /// The app's secrets, by the names that `env` and volumes refer to.
@@ -96,6 +99,14 @@ pub struct App {
     /// Times of the last scaling and the last configuration change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version_info: Option<VersionInfo>,
+}
+
+/// Limits that differ from the reserved resources (RAML `ResourceLimits`).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ResourceLimits {
+    /// `unlimited`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mem: Option<serde_json::Value>,
 }
 
 /// An environment variable's value (RAML `EnvVarValueOrSecret`).

@@ -443,7 +443,7 @@ async fn rejects_other_invalid_fields() {
         (with("/gpus", json!(1)), "/gpus", "GPUs are not scheduled"),
         (with("/resourceLimits", json!({ "cpus": 2 })), "/resourceLimits/cpus", "have no limit"),
         (
-            with("/resourceLimits", json!({ "mem": "unlimited" })),
+            with("/resourceLimits", json!({ "mem": 4096 })),
             "/resourceLimits/mem",
             "the memory limit must equal the app's 'mem'",
         ),

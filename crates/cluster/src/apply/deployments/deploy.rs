@@ -106,6 +106,7 @@ impl Applier<'_> {
         self.check_run_policies(&targets)?;
         self.check_routes(&targets)?;
         self.check_services(&targets)?;
+        self.check_service_names(&targets)?;
         self.check_service_ports(&targets)?;
         if !targets.is_catching_up {
             self.check_locks(&targets)?;

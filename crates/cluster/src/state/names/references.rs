@@ -25,7 +25,7 @@ pub(crate) type Changed<'a> = BTreeMap<&'a AppId, Option<&'a AppSpec>>;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NameSupport<'a> {
     /// A node whose containers cannot resolve them.
-    lacking: Option<&'a NodeId>,
+    pub(crate) lacking: Option<&'a NodeId>,
     /// Some node provides them as Docker aliases.
     uses_aliases: bool,
 }

@@ -60,7 +60,7 @@ fn changed_health_checks_must_pass_before_deployment_ends() {
     cluster.put(spec.clone()).unwrap();
     assert!(!cluster.is_deploying(), "only the interval changed");
 
-    spec.policy.health_checks[0].kind = HealthKind::Command { value: "true".to_owned() };
+    spec.policy.health_checks[0].kind = HealthKind::Command { value: "true".to_owned(), is_exec: false };
     cluster.put(spec).unwrap();
     let [instance] = cluster.wanted("/web")[..] else { panic!("expected the same instance") };
     let message = "1 instance has not passed its new health checks yet";

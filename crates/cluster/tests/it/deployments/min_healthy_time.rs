@@ -219,7 +219,7 @@ fn scale_up_counts_immediately_but_waits_to_finish() {
 
 /// Returns the same app with a different health check.
 fn with_check_command(mut spec: AppSpec, command: &str) -> AppSpec {
-    spec.policy.health_checks[0].kind = HealthKind::Command { value: command.to_owned() };
+    spec.policy.health_checks[0].kind = HealthKind::Command { value: command.to_owned(), is_exec: false };
     spec
 }
 
@@ -236,7 +236,7 @@ fn switched_instances(cluster: &Cluster) -> Vec<InstanceId> {
 
 /// Counts the assignments that have this check command.
 fn n_assigned_check(cluster: &Cluster, command: &str) -> usize {
-    let command = HealthKind::Command { value: command.to_owned() };
+    let command = HealthKind::Command { value: command.to_owned(), is_exec: false };
     let specs = cluster.state.instances().filter_map(|it| cluster.state.assignment(it).spec);
     specs.filter(|it| it.policy.health_checks[0].kind == command).count()
 }
