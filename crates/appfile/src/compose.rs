@@ -6,7 +6,8 @@
 //! | `interpolate`, `dotenv`, `variables` | expand `${NAME:-x}` and read env files |
 //! | `environment`, `secrets` | decide which values become secrets |
 //! | `extend` | resolves `extends` |
-//! | `service` | converts each key, with `build`, `process`, `privileges`, `network`, `mounts` and `deploy` |
+//! | `service` | converts each key, with `build`, `process`, `privileges`, `network`, `ports`, `routes`, `health`, `mounts` and `deploy` |
+//! | `relations`, `mentions`, `one_shot` | find out which services wait for or call each other, and which are jobs |
 //! | `log` | records the outcome for each key |
 //! | `write` | writes the app file, with comments where the user must decide |
 //!
@@ -19,12 +20,18 @@ mod environment;
 mod expansion_limits;
 mod extend;
 mod forms;
+mod health;
 mod interpolate;
 mod log;
+mod mentions;
 mod mounts;
 mod network;
+mod one_shot;
+mod ports;
 mod privileges;
 mod process;
+mod relations;
+mod routes;
 mod scalar;
 mod secrets;
 mod service;
@@ -144,11 +151,14 @@ pub fn import(text: &str, context: &ImportContext<'_>) -> Result<Import, Vec<Dia
         extend::Resolver { services: forms::index(root.get("services")), annotations: &annotations, budget: &budget };
     let resolved = services.iter().map(|it| Ok((it, resolver.resolve(it, &mut log)?)));
     let mut wanted: Vec<(&Field, Node)> = resolved.collect::<Result<_, Diagnostic>>().map_err(|fault| vec![fault])?;
-    let jobs = jobs(&wanted);
+    let mut jobs = one_shot::declared(&wanted);
     let mut left = Vec::new();
     let from_variable = get("COMPOSE_PROFILES").map(|it| it.value).unwrap_or_default();
     let profiles = context.profiles.iter().map(String::as_str).chain(from_variable.split(',').map(str::trim)).collect();
     wanted.retain(|it| is_enabled(it, &profiles, &mut log, &mut left));
+    let mentions = mentions::Mentions::of(&wanted);
+    let mut guessed_jobs = one_shot::guessed(&wanted, &mentions);
+    guessed_jobs.retain(|service, _| jobs.insert(service.clone()));
     let project = Project {
         name: Some(forms::name(&given_name)).filter(|it| !it.is_empty()).unwrap_or_else(|| "app".to_owned()),
         compose_name,
@@ -158,6 +168,9 @@ pub fn import(text: &str, context: &ImportContext<'_>) -> Result<Import, Vec<Dia
         volume_users: mounts::volume_users(&wanted),
         services: wanted.iter().map(|it| it.0.name.as_str()).collect(),
         jobs,
+        guessed_jobs,
+        relations: relations::Relations::of(&wanted, &mut log),
+        mentions,
         used: &used,
         get: &get,
         budget: &budget,
@@ -291,21 +304,6 @@ fn check_top_level(root: &Node, log: &mut ImportLog) {
             _ => log.skipped(key.at, "not a Compose key"),
         }
     }
-}
-
-/// The services that run once and exit: others wait for them to complete, or their `deploy.mode` says so.
-fn jobs(services: &[(&Field, Node)]) -> BTreeSet<String> {
-    let mut jobs = BTreeSet::new();
-    for (service, node) in services {
-        let mode = node.get("deploy").and_then(|it| it.get("mode")).and_then(Node::as_written).unwrap_or_default();
-        jobs.extend(mode.ends_with("-job").then(|| service.name.clone()));
-        for dependency in node.get("depends_on").and_then(Node::fields).unwrap_or_default() {
-            if dependency.node.get("condition").and_then(Node::as_written) == Some("service_completed_successfully") {
-                jobs.insert(dependency.name.clone());
-            }
-        }
-    }
-    jobs
 }
 
 /// Returns whether a service becomes an app, and logs the reason if not.

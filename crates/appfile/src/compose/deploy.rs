@@ -81,18 +81,21 @@ impl AppBuilder<'_> {
         match amount(&key.node) {
             // Zero means no limit.
             _ if key.node.as_written() == Some("0") => {}
-            Some(amount) => self.put("mem", amount),
+            Some(amount) => {
+                self.put("mem", amount);
+                self.fields.shift_remove("resourceLimits");
+            }
             None => self.invalid_value(key),
         }
     }
 
-    /// `mem` is both the reservation and the limit. An explicit limit takes precedence.
+    /// Reserves memory. `mem` is also the limit if there is one, and that takes precedence.
     pub(super) fn reservation(&mut self, key: &Field) {
-        if self.fields.contains_key("mem") {
-            self.log.differs(key.at, "the full memory limit is reserved");
-        } else {
-            self.log.differs(key.at, "this is also the limit, because `mem` sets both");
-            self.memory(key);
+        match amount(&key.node) {
+            _ if key.node.as_written() == Some("0") => {}
+            Some(amount) if self.fields.contains_key("resourceLimits") => self.put("mem", amount),
+            Some(_) => self.log.differs(key.at, "the full memory limit is reserved"),
+            None => self.invalid_value(key),
         }
     }
 
@@ -154,6 +157,9 @@ impl AppBuilder<'_> {
             self.log.imported(key);
             match (key.name.as_str(), key.node.as_written()) {
                 ("condition", Some("any")) => {}
+                ("condition" | "max_attempts", _) if self.is_job() => {
+                    self.log.differs(key.at, "a job runs once; set `job: { attempts: 3 }` to retry it");
+                }
                 ("condition" | "max_attempts", _) => {
                     self.log.differs(
                         key.at,

@@ -199,11 +199,14 @@ fn summarize_app(app: &Value, import: &Import) -> Value {
         let secret = import.secrets.iter().find(|it| value["secret"] == *it.name).map(|it| &it.source);
         (name.clone(), if let Some(SecretSource::Text(text)) = secret { json!(text) } else { value.clone() })
     };
-    // The importer reports that it adds `PORT`; no generated file sets it.
+    let labels: Map<_, _> = entries(&app["labels"])
+        .filter(|it| !it.0.starts_with("EKIDEN_"))
+        .map(|it| (it.0.clone(), it.1.clone()))
+        .collect();
     let port = |it: &Value| format!("{}/{}", it["containerPort"], it.get("protocol").unwrap_or(&json!("tcp")));
     json!({
-        "env": entries(&app["env"]).filter(|it| it.0 != "PORT").map(resolve).collect::<Map<_, _>>(),
-        "labels": app["labels"],
+        "env": entries(&app["env"]).map(resolve).collect::<Map<_, _>>(),
+        "labels": (!labels.is_empty()).then_some(labels),
         "has_entrypoint": parameters("entrypoint").count() > 0,
         "argv": parameters("entrypoint").map(Value::from).chain(items(&app["args"]).cloned()).collect::<Vec<_>>(),
         "flags": [app["tty"] == true, parameters("init").eq(["true"]), parameters("read-only").eq(["true"])],

@@ -3,8 +3,10 @@
 use super::ImportContext;
 use super::expansion_limits::Budget;
 use super::forms::normalize_path;
-use super::forms::{amount, boolean, duration, hosts, is_true, items, name, pairs, seconds};
+use super::forms::{amount, boolean, duration, hosts, is_true, items, pairs, seconds};
 use super::log::ImportLog;
+use super::mentions::Mentions;
+use super::relations::Relations;
 use super::secrets::Secrets;
 use super::variables::{Lookup, Variable};
 use super::yaml::Annotations;
@@ -18,6 +20,9 @@ use wire::definition::nearest;
 /// The reason for not importing a mount of the Docker socket.
 pub(super) const DOCKER_SOCKET_WARNING: &str = "access to the Docker socket gives full control of the host; run this service outside Ekiden, or inspect \
          containers with `ekiden status` and `ekiden logs`";
+
+/// How often a job is retried that Compose restarts until it succeeds.
+const JOB_RETRIES: u32 = 9;
 
 /// State shared by all services of a file.
 pub(super) struct Project<'a> {
@@ -35,6 +40,10 @@ pub(super) struct Project<'a> {
     pub(super) services: BTreeSet<&'a str>,
     /// The services that run once and exit.
     pub(super) jobs: BTreeSet<String>,
+    /// The jobs that the file does not declare as such, each with the reason for the guess.
+    pub(super) guessed_jobs: BTreeMap<String, &'static str>,
+    pub(super) relations: Relations,
+    pub(super) mentions: Mentions<'a>,
     /// The variables that were interpolated into each string.
     pub(super) used: &'a BTreeMap<Position, Vec<Variable>>,
     pub(super) get: Lookup<'a>,
@@ -91,7 +100,7 @@ const BLOCKING_KEYS: [(&str, &str); 9] = [
 ];
 
 /// Unsupported keys without which a service still works, with an alternative for each.
-const UNSUPPORTED_KEYS: [(&str, &str); 23] = [
+const UNSUPPORTED_KEYS: [(&str, &str); 22] = [
     ("annotations", "use `labels` instead"),
     ("blkio_config", "use `place` to run disk-heavy apps on dedicated nodes"),
     ("cgroup_parent", "the agent chooses the parent cgroup"),
@@ -107,10 +116,6 @@ const UNSUPPORTED_KEYS: [(&str, &str); 23] = [
     ("domainname", "put the fully qualified name in the `hostname` parameter"),
     ("isolation", "it applies only to Windows"),
     ("label_file", "copy its content to `labels`"),
-    (
-        "links",
-        "apps in this file already resolve each other by name; add other names to the label `EKIDEN_SERVICE_ALIASES`",
-    ),
     ("mac_address", "Docker assigns the MAC address"),
     ("mem_swappiness", "set `vm.swappiness` on the nodes"),
     ("oom_kill_disable", "raise `mem` instead; an instance that exceeds it is killed and restarted"),
@@ -121,7 +126,7 @@ const UNSUPPORTED_KEYS: [(&str, &str); 23] = [
 ];
 
 /// Supported keys, for suggesting corrections.
-const KNOWN: [&str; 48] = [
+const KNOWN: [&str; 49] = [
     "attach",
     "build",
     "cap_add",
@@ -148,6 +153,7 @@ const KNOWN: [&str; 48] = [
     "image",
     "init",
     "labels",
+    "links",
     "logging",
     "mem_limit",
     "mem_reservation",
@@ -183,6 +189,8 @@ impl<'a> AppBuilder<'a> {
             parameters: Vec::new(),
             comments: Vec::new(),
         };
+        // A memory limit removes this.
+        app.put("resourceLimits", json!({ "mem": "unlimited" }));
         for key in node.fields().unwrap_or_default() {
             if !key.name.starts_with("x-") {
                 app.log.imported(key);
@@ -193,8 +201,9 @@ impl<'a> AppBuilder<'a> {
             }
         }
         if app.is_job() {
-            app.put("job", true);
+            app.job(service.at, node);
         }
+        app.dependencies();
         app.run(node);
         app.environment(node);
         app.network(node);
@@ -217,12 +226,14 @@ impl<'a> AppBuilder<'a> {
             "tty" => self.put("tty", is_true(node)),
             // Handled later, together with related keys.
             "command" | "entrypoint" | "environment" | "env_file" | "ports" | "expose" | "networks"
-            | "network_mode" | "hostname" => {}
+            | "network_mode" | "hostname" | "depends_on" | "links" => {}
             "healthcheck" if self.is_job() => {
                 self.log.differs(key.at, "jobs have no health check; exit code 0 means success");
             }
             "healthcheck" => self.health(node),
-            "depends_on" => self.dependencies(node),
+            "dns" if self.project.services.len() > 1 => {
+                self.skip(key, "it would replace the resolver for service names; set the name servers on the nodes")
+            }
             "deploy" => self.deploy(node),
             "scale" => self.instances(key),
             "volumes" => self.volumes(node),
@@ -367,18 +378,6 @@ impl<'a> AppBuilder<'a> {
         self.block(key, what);
     }
 
-    fn dependencies(&mut self, node: &Node) {
-        let (there, gone): (Vec<_>, Vec<_>) =
-            pairs(node).into_iter().partition(|it| self.project.services.contains(it.name.as_str()));
-        for it in gone {
-            self.log.differs(it.at, format!("`{}` is not an app in this file, so the dependency is dropped", it.name));
-        }
-        let names: Vec<Value> = there.iter().map(|it| name(&it.name).into()).collect();
-        if !names.is_empty() {
-            self.put("dependencies", names);
-        }
-    }
-
     pub(super) fn labels(&mut self, node: &Node) {
         let entries = self.strings("labels", node);
         let labels = self.fields.entry("labels").or_insert_with(|| json!({}));
@@ -387,17 +386,33 @@ impl<'a> AppBuilder<'a> {
         }
     }
 
-    fn is_job(&self) -> bool {
+    pub(super) fn is_job(&self) -> bool {
         self.project.jobs.contains(self.service)
     }
 
+    pub(super) fn has_replicas(&self) -> bool {
+        self.fields.get("instances").and_then(Value::as_u64).is_some_and(|it| it > 1)
+    }
+
+    /// Makes the app a job, which is retried if the service is restarted after a failure.
+    fn job(&mut self, at: Position, service: &Node) {
+        let policy = service.get("restart").and_then(Node::as_written).unwrap_or_default();
+        let retries =
+            policy.strip_prefix("on-failure").map(|it| it.trim_start_matches(':').parse().unwrap_or(JOB_RETRIES));
+        self.put("job", retries.map_or(json!(true), |it: u32| json!({ "attempts": it.saturating_add(1) })));
+        if let Some(why) = self.project.guessed_jobs.get(self.service) {
+            let what =
+                format!("it is imported as a job that runs once, because {why}; remove `job` if it keeps running");
+            self.flag_for_review(at, "job", what);
+        }
+    }
+
     fn restart(&mut self, key: &Field) {
-        if self.is_job() {
-            if matches!(key.node.as_written(), Some(it) if it != "no") {
-                self.log.differs(key.at, "a job runs once; set `job: { attempts: 3 }` to retry it");
-            }
-        } else if !matches!(key.node.as_written(), Some("always" | "unless-stopped")) {
-            self.log.differs(key.at, "an app is always restarted when it exits, with a growing delay after failures");
+        let is_always = matches!(key.node.as_written(), Some("always" | "unless-stopped"));
+        if self.is_job() && is_always {
+            self.log.differs(key.at, "a job runs once; set `job: { attempts: 3 }` to retry it");
+        } else if !self.is_job() && !is_always {
+            self.log.differs(key.at, "an app is always restarted when it exits; set `job: true` if it should run once");
         }
     }
 

@@ -1,5 +1,7 @@
 //! Table-driven tests of the Compose importer.
 
+mod running;
+
 use super::*;
 use crate::input;
 use serde_json::{Value, json};
@@ -68,8 +70,8 @@ fn secrets(import: &Import) -> Vec<String> {
 
 /// Compose keys that have no app file equivalent.
 const UNSUPPORTED_KEYS: &str = "annotations blkio_config cap_add cgroup cgroup_parent cpu_count cpu_percent cpu_period cpu_quota \
-    cpu_rt_period cpu_rt_runtime cpu_shares cpuset credential_spec device_cgroup_rules devices domainname external_links gpus \
-    ipc isolation label_file links mac_address mem_swappiness models network_mode oom_kill_disable pid post_start pre_stop \
+    cpu_rt_period cpu_rt_runtime cpu_shares cpuset credential_spec device_cgroup_rules devices dns domainname external_links gpus \
+    ipc isolation label_file mac_address mem_swappiness models network_mode oom_kill_disable pid post_start pre_stop \
     privileged provider security_opt storage_opt use_api_socket userns_mode uts volumes_from";
 
 #[test]
@@ -133,7 +135,12 @@ fn check(service: &str, expect: &Value) {
     let import = imported(&format!("services:\n  web:\n    image: x\n    {indented}\n"), &[], &[]);
     let mut app = apps(&import).remove(0);
     let fields = app.as_object_mut().unwrap();
-    for name in ["id", "networks", "cpus", "mem"] {
+    let labels = fields["labels"].as_object_mut().unwrap();
+    assert_eq!(labels.shift_remove("EKIDEN_RUNTIME_ENV"), Some(json!("none")));
+    if labels.is_empty() {
+        fields.shift_remove("labels");
+    }
+    for name in ["id", "networks", "cpus", "mem", "resourceLimits"] {
         if expect.get(name).is_none() {
             fields.shift_remove(name);
         }
@@ -177,7 +184,7 @@ fn keys_keep_their_compose_meaning() {
     check(
         "network_mode: bridge\nports: [80]",
         &json!({
-            "portMappings": [{ "name": "http", "containerPort": 80, "hostPort": 0 }], "env": { "PORT": "80" },
+            "portMappings": [{ "name": "http", "containerPort": 80, "hostPort": 0 }],
             "networks": [{ "mode": "container/bridge" }],
         }),
     );
@@ -194,7 +201,6 @@ fn keys_keep_their_compose_meaning() {
                 port("http", 8080), { "name": "port-5432", "containerPort": 5432, "labels": private },
                 { "name": "port-53", "containerPort": 53, "protocol": "udp", "labels": private },
             ],
-            "env": { "PORT": "8080" },
         }),
     );
     check(
@@ -202,12 +208,6 @@ fn keys_keep_their_compose_meaning() {
         &json!({
             "portMappings": [port("web", 80), port("http", 3000), port("port-3001", 3001)], "env": { "PORT": "1" },
         }),
-    );
-    check(
-        "healthcheck: { test: [CMD, test, -e, /a b], interval: 500ms, start_period: 1m }",
-        &json!({ "healthChecks": [{
-        "protocol": "COMMAND", "command": { "value": "test -e '/a b'" }, "intervalSeconds": 1, "gracePeriodSeconds": 60,
-    }] }),
     );
     check("healthcheck: { test: [NONE] }", &json!({}));
     check(
@@ -244,7 +244,7 @@ services:
     assert_eq!(web["container"]["docker"]["image"], "web");
     assert_eq!(web["args"], json!(["serve"]));
     let token = json!({ "secret": "api-token" });
-    assert_eq!(web["env"], json!({ "A": "1", "C": "3", "API_TOKEN": token, "B": "2", "PORT": "80" }));
+    assert_eq!(web["env"], json!({ "A": "1", "C": "3", "API_TOKEN": token, "B": "2" }));
     assert_eq!(secrets(&import), ["api-token=hush"]);
 }
 
@@ -271,7 +271,7 @@ services:
     }
     let apps = apps(&import);
     assert_eq!(apps.iter().map(|it| &it["id"]).collect::<Vec<_>>(), ["/shop/web", "/shop/migrate", "/shop/db"]);
-    assert_eq!(apps[0]["dependencies"], json!(["migrate", "db"]));
+    assert_eq!(json!([apps[0]["dependencies"], apps[0]["labels"]["EKIDEN_STARTS_AFTER"]]), json!([["migrate"], "db"]));
     assert_eq!(apps[1]["labels"]["EKIDEN_JOB"], "true", "a service that others wait on to complete becomes a job");
     for profile in ["tools", "*"] {
         assert_eq!(imported(text, &[], &[profile]).n_apps, 4);

@@ -7,8 +7,8 @@ use std::fmt::Write as _;
 /// The line width of comments.
 const WIDTH: usize = 116;
 
-/// Defaults for resources that the Compose file does not set.
-const DEFAULTS: [(&str, &str); 2] = [("cpus", "0.1"), ("mem", "512MiB")];
+/// The memory that is reserved for a service without a limit or a reservation.
+const DEFAULT_MEM: &str = "128MiB";
 
 /// A converted app.
 #[derive(Debug)]
@@ -36,31 +36,19 @@ pub(super) fn write(
              help app-file` for all keys."
         ),
     );
-    if apps.len() > 1 {
-        let what = "\nThe apps reach each other by name, over TCP, through the gateway. `ekiden dev` includes it; in a \
-             cluster, run `ekiden gateway` on every node.";
-        comment(&mut text, 0, what);
-    }
     if let Some(command) = import_command {
         comment(&mut text, 0, "\nSet its secrets before the first deployment:");
         let _ = writeln!(text, "#   {}", crate::text::line(command));
     }
-    let _ = write!(text, "\nproject: {}\n", name(project));
-    let mut defaults = json!({});
-    for (name, value) in DEFAULTS {
-        if apps.iter().any(|it| !it.fields.contains_key(name)) {
-            defaults[name] = value.parse::<f64>().map_or_else(|_| json!(value), |it| json!(it));
-        }
-    }
-    if defaults != json!({}) {
-        comment(&mut text, 0, "The Compose file does not set these. Use `ekiden top` to see actual usage.");
-        text.push_str(&to_yaml(&json!({ "defaults": defaults })));
-    }
+    let _ = write!(text, "\nversion: 2\nproject: {}\n", name(project));
+    let is_unlimited = apps.iter().all(|it| it.fields.contains_key("resourceLimits"));
+    defaults(&mut text, apps, is_unlimited);
     text.push_str("\napps:\n");
     for app in apps {
         comments(&mut text, 2, app, "");
         let _ = writeln!(text, "  {}:", name(&app.name));
-        for (field, value) in in_order(app.fields.clone()) {
+        let own = in_order(app.fields.clone()).into_iter().filter(|it| !(is_unlimited && it.0 == "resourceLimits"));
+        for (field, value) in own {
             comments(&mut text, 4, app, &field);
             text.push_str(&app_field(&field, &value));
         }
@@ -72,6 +60,27 @@ pub(super) fn write(
     text.truncate(text.trim_end_matches('\n').len());
     text.push('\n');
     text
+}
+
+/// Writes the settings that all apps share.
+fn defaults(text: &mut String, apps: &[ImportedApp], is_unlimited: bool) {
+    text.push_str("defaults:\n");
+    let mut write = |about: &str, line: &str| {
+        comment(text, 2, about);
+        let _ = writeln!(text, "  {line}");
+    };
+    write("As in Compose, containers get neither HOST nor PORT.", "runtimeEnv: none");
+    if apps.iter().any(|it| !it.fields.contains_key("mem")) {
+        write("The memory to reserve. Use `ekiden top` to see actual usage.", &format!("mem: {DEFAULT_MEM}"));
+    }
+    if is_unlimited {
+        write("As in Compose, a container may use more.", "resourceLimits: {mem: unlimited}");
+    }
+    if apps.len() > 1 {
+        let about = "The apps reach each other by name, over TCP, through the gateway. `ekiden dev` includes it; in a \
+             cluster, run `ekiden gateway` on every node.";
+        write(about, "requireServiceNames: true");
+    }
 }
 
 /// Quotes a name that YAML would read as something other than a string.

@@ -31,7 +31,6 @@ async fn imports_and_deploys_compose_file() {
         &user.run("", "init --from compose.yaml").await,
         "
 -- stderr
-! compose.yaml:5:13: services.web.ports.0: `PORT` is set to 8080, the first container port; Compose does not set it, and Ekiden would otherwise set it to the node's port
 wrote ekiden.yaml with 1 app; deploy it with `ekiden deploy --wait`
 -- exit 0
 ",

@@ -173,7 +173,7 @@ async fn the_environment_wins_over_dotenv_even_when_empty() {
 async fn differences_from_compose_are_named() {
     for (keys, expected) in [
         ("ports: ['10.0.0.5:5432:5432']", "the address 10.0.0.5 is dropped"),
-        ("ports: ['2222:22', '3000:3000']", "`PORT` is set to 22"),
+        ("ports: ['2222:22', '8080:3000']", "Ekiden itself listens on port 8080"),
         ("healthcheck: { test: [CMD-SHELL, test, -f, /tmp/ok] }", "`CMD-SHELL` takes one line"),
     ] {
         assert_has(&Project::service(keys).init("").await.0, expected);
