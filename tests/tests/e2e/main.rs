@@ -14,6 +14,7 @@ mod browser;
 mod certificates;
 mod cli;
 mod clients;
+mod compose;
 mod containers;
 mod cost;
 mod data;

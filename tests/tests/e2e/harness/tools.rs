@@ -9,6 +9,8 @@ pub(crate) use test_skip::skip;
 pub(crate) enum Tool {
     /// A running Docker daemon.
     Docker,
+    /// `docker-compose`.
+    Compose,
     Consul,
     Curl,
     Dig,
@@ -80,6 +82,7 @@ impl Tool {
     fn find(self) -> Option<PathBuf> {
         let name = match self {
             Self::Docker => "docker",
+            Self::Compose => "docker-compose",
             Self::Consul => "consul",
             Self::Curl => "curl",
             Self::Dig => "dig",
