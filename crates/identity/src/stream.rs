@@ -34,6 +34,11 @@ impl Stream {
         shown.iter().filter(|it| is_ca(it)).map(|it| fingerprint(it)).collect()
     }
 
+    /// Returns the underlying socket.
+    pub fn tcp(&self) -> &TcpStream {
+        self.0.get_ref().0
+    }
+
     /// Returns the peer's address.
     pub fn peer_addr(&self) -> io::Result<SocketAddr> {
         self.0.get_ref().0.peer_addr()

@@ -51,10 +51,15 @@ impl Sockets {
         // With UDP, this option would let a second process share the port.
         socket.set_reuse_address(!is_udp)?;
         socket.set_nonblocking(true)?;
-        socket.bind(&address.into())?;
-        if !is_udp {
-            socket.listen(BACKLOG)?;
-        }
+        // A new address may overlap the old one, as `[::]:80` does `0.0.0.0:80`, while the old gateway still listens.
+        let old = self.0.get(&purpose).filter(|_| self.address(purpose).is_some_and(|it| it.port() == address.port()));
+        let share_port = |is_shared| {
+            let Some(old) = old else { return Ok(()) };
+            SockRef::from(old).set_reuse_port(is_shared).and_then(|()| socket.set_reuse_port(is_shared))
+        };
+        share_port(true)?;
+        let bound = socket.bind(&address.into()).and_then(|()| if is_udp { Ok(()) } else { socket.listen(BACKLOG) });
+        share_port(false).and(bound)?;
         self.insert(purpose, socket.into());
         Ok(self.address(purpose).unwrap_or(address))
     }
@@ -95,5 +100,17 @@ mod tests {
         assert_eq!(sockets.bind(Purpose::Https, first).unwrap_err().kind(), io::ErrorKind::AddrInUse);
         let moved = sockets.bind(Purpose::Http, "127.0.0.2:0".parse().unwrap()).unwrap();
         assert_eq!(moved.ip().to_string(), "127.0.0.2");
+    }
+
+    #[test]
+    fn moves_to_an_overlapping_address_while_the_old_socket_is_open() {
+        let mut sockets = Sockets::default();
+        let port = sockets.bind(Purpose::Http, "127.0.0.1:0".parse().unwrap()).unwrap().port();
+        let old: OwnedFd = sockets.duplicate(Purpose::Http).unwrap();
+        let everywhere = SocketAddr::from(([0, 0, 0, 0], port));
+        assert_eq!(sockets.bind(Purpose::Http, everywhere).unwrap(), everywhere);
+        drop(old);
+        std::net::TcpStream::connect(("127.0.0.1", port)).unwrap();
+        assert_eq!(sockets.bind(Purpose::Https, everywhere).unwrap_err().kind(), io::ErrorKind::AddrInUse);
     }
 }

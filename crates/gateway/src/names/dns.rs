@@ -6,7 +6,10 @@ use super::probe;
 use super::resolver::{Caller, Resolver};
 use super::upstream::Transport;
 use hickory_proto::op::{Message, MessageType, Metadata, OpCode, Query, ResponseCode};
-use hickory_proto::rr::{DNSClass, RData, Record, RecordType};
+use hickory_proto::rr::rdata::PTR;
+use hickory_proto::rr::{DNSClass, Name, RData, Record, RecordType};
+use ipnet::IpNet;
+use model::gateway::service_name;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
@@ -18,7 +21,7 @@ const APP_WAIT: Duration = Duration::from_secs(1);
 
 /// The gateway's answer to a question.
 enum Answer {
-    Address(Ipv4Addr),
+    Record(RData),
     /// No records, with this code. Without an SOA record, clients do not cache it.
     Empty(ResponseCode),
     /// The host's resolvers answer it.
@@ -40,7 +43,7 @@ pub(super) async fn respond(
     };
     let is_probe = matches!(&request.queries[..], [question] if question.name.to_ascii() == probe::NAME);
     let answer = match &request.queries[..] {
-        _ if is_probe => Answer::Address(resolver_of(resolver.range)),
+        _ if is_probe => Answer::Record(RData::A(resolver_of(resolver.range).into())),
         _ if request.metadata.op_code != OpCode::Query => Answer::Empty(ResponseCode::NotImp),
         [question] => answer(resolver, source, question).await,
         _ => Answer::Empty(ResponseCode::FormErr),
@@ -50,9 +53,9 @@ pub(super) async fn respond(
     response.metadata.recursion_available = true;
     response.queries = request.queries.into_iter().take(1).collect();
     match answer {
-        Answer::Address(address) => {
+        Answer::Record(data) => {
             let name = response.queries.first()?.name.clone();
-            response.answers.push(Record::from_rdata(name, TTL, RData::A(address.into())));
+            response.answers.push(Record::from_rdata(name, TTL, data));
         }
         Answer::Empty(code) => response.metadata.response_code = code,
         Answer::Relay => {
@@ -77,6 +80,12 @@ pub(super) async fn respond(
 async fn answer(resolver: &Resolver, source: IpAddr, question: &Query) -> Answer {
     let labels: Vec<_> = question.name.iter().map(String::from_utf8_lossy).collect();
     let name = labels.join(".").to_ascii_lowercase();
+    if name.ends_with(".in-addr.arpa")
+        && let Ok(IpNet::V4(network)) = question.name.parse_arpa_name()
+        && resolver.range.contains(&network)
+    {
+        return reverse(resolver, source, network.addr(), question.query_type).await;
+    }
     if question.query_class != DNSClass::IN || resolver.directory.borrow().is_external(&name) {
         return Answer::Relay;
     }
@@ -93,7 +102,7 @@ async fn answer(resolver: &Resolver, source: IpAddr, question: &Query) -> Answer
                     tracing::warn!(name, %error, "cannot assign a service address");
                     Answer::Empty(ResponseCode::ServFail)
                 },
-                Answer::Address,
+                |address| Answer::Record(RData::A(address.into())),
             )
         }
         Lookup::Found(_) => Answer::Empty(ResponseCode::NoError),
@@ -104,13 +113,27 @@ async fn answer(resolver: &Resolver, source: IpAddr, question: &Query) -> Answer
     }
 }
 
+/// Names the app at a service address. The host's resolvers know none of them, and may not even respond.
+async fn reverse(resolver: &Resolver, source: IpAddr, address: Ipv4Addr, kind: RecordType) -> Answer {
+    let caller = resolver.caller(source).await;
+    let name = resolver.addresses.app_at(address).and_then(|app| {
+        let name = service_name(&app);
+        let is_visible = resolver.directory.borrow().lookup(caller.app(), &name) == Lookup::Found(app);
+        Name::from_ascii(name + ".").ok().filter(|_| is_visible)
+    });
+    match name {
+        Some(name) if matches!(kind, RecordType::PTR | RecordType::ANY) => Answer::Record(RData::PTR(PTR(name))),
+        Some(_) => Answer::Empty(ResponseCode::NoError),
+        None => Answer::Empty(ResponseCode::NXDomain),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::super::directory::tests::{app, directory, instance};
     use super::super::upstream::{read_message, write_message};
     use super::*;
     use futures::FutureExt;
-    use hickory_proto::rr::Name;
     use model::gateway::{Table, TableUpdate};
     use std::net::SocketAddr;
     use tokio::net::{TcpListener, UdpSocket};
@@ -165,6 +188,23 @@ mod tests {
         ] {
             let expect = (code, found.map(str::to_owned));
             assert_eq!(resolve(&resolver, source, name, kind).await, expect, "{name} from {source}");
+        }
+    }
+
+    #[tokio::test]
+    async fn names_the_service_addresses_that_the_caller_can_resolve() {
+        let (resolver, _dir) = resolver(Vec::new());
+        let copy = resolver.address_of(app("/pr/db")).await.unwrap();
+        for (source, address, code, name) in [
+            (PREVIEW, copy, ResponseCode::NoError, Some("db.pr.ekiden.internal.")),
+            (BASE, copy, ResponseCode::NXDomain, None),
+            (BASE, resolver_of(resolver.range), ResponseCode::NXDomain, None),
+        ] {
+            let query = query(&Name::from(address).to_ascii(), RecordType::PTR);
+            let response =
+                Message::from_vec(&respond(&resolver, source, &query, Transport::Udp).await.unwrap()).unwrap();
+            let found = response.answers.first().map(|it| it.data.to_string());
+            assert_eq!((response.metadata.response_code, found.as_deref()), (code, name), "{address} from {source}");
         }
     }
 

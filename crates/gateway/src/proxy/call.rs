@@ -128,9 +128,11 @@ impl Failure {
                 (StatusCode::BAD_GATEWAY, "cannot connect to the app; check that it listens on its port")
             }
             Self::Denied => (StatusCode::FORBIDDEN, "the app is isolated from the caller"),
-            Self::Stale | Self::Broken => {
-                (StatusCode::BAD_GATEWAY, "the connection to the app ended without a valid response")
-            }
+            Self::Stale | Self::Broken => (
+                StatusCode::BAD_GATEWAY,
+                "the connection to the app ended without a valid response; check its logs, and that its port serves \
+                 plain HTTP instead of HTTPS",
+            ),
             Self::Timeout => (StatusCode::GATEWAY_TIMEOUT, "the app did not respond in time"),
             Self::ClientBody => (StatusCode::BAD_REQUEST, "the request body is incomplete or malformed"),
         }

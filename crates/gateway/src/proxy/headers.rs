@@ -1,11 +1,12 @@
 //! Rewrites the headers of requests and responses.
 
-use http::header::{CONNECTION, CONTENT_LENGTH, COOKIE, FORWARDED, HOST, TRANSFER_ENCODING, UPGRADE};
+use http::header::{CONNECTION, CONTENT_LENGTH, COOKIE, FORWARDED, HOST, UPGRADE};
 use http::request::Parts;
+use http::uri::PathAndQuery;
 use http::{HeaderMap, HeaderName, HeaderValue, Uri, Version};
 use ipnet::IpNet;
 use std::borrow::Cow;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 const INTERNAL_NAME: &str = "x-ekiden-gateway";
 
@@ -20,6 +21,20 @@ static FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto"
 static REAL_IP: HeaderName = HeaderName::from_static("x-real-ip");
 
 const STICKY_COOKIE: &str = "ekiden_sticky=";
+
+/// The number of headers in an HTTP/1 message.
+pub(crate) const COUNT_MAX: usize = 1_000;
+pub(crate) const TOO_LARGE: &str = "the request's headers are too large or too many; try deleting the site's cookies";
+
+/// What [`clean`] has found in a message.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Found {
+    /// The body has a transfer coding besides `chunked`, which would be lost in forwarding.
+    pub(crate) has_unknown_coding: bool,
+    /// The credentials authenticate the connection instead of the request.
+    pub(crate) has_connection_login: bool,
+    pub(crate) has_expectation: bool,
+}
 
 /// The other end of a public connection.
 pub(crate) struct Remote {
@@ -55,7 +70,7 @@ impl Remote {
         let mut client = self.ip;
         if self.is_trusted {
             let name = if headers.contains_key(&FORWARDED_FOR) { &FORWARDED_FOR } else { &REAL_IP };
-            for ip in list(headers, name).rev().map_while(|it| it.parse::<IpAddr>().ok()) {
+            for ip in list(headers, name).rev().map_while(parse_address) {
                 client = ip.to_canonical();
                 if !is_trusted(client, trusted) {
                     break;
@@ -139,8 +154,9 @@ pub(crate) fn normalize(head: &mut Parts) -> Result<HeaderValue, &'static str> {
 }
 
 /// Removes hop-by-hop and internal headers and, unless `is_trusted`, those that only a proxy may set.
-pub(crate) fn clean(headers: &mut HeaderMap, is_trusted: bool) {
-    let mut names = Vec::new();
+pub(crate) fn clean(headers: &mut HeaderMap, is_trusted: bool) -> Found {
+    let (mut names, mut found) = (Vec::new(), Found::default());
+    let (mut has_length, mut has_irregular_length) = (false, false);
     for (name, value) in &*headers {
         match name.as_str() {
             "connection" => {
@@ -148,13 +164,25 @@ pub(crate) fn clean(headers: &mut HeaderMap, is_trusted: bool) {
                 let listed = items(value).filter(|it| !kept.iter().any(|kept| it.eq_ignore_ascii_case(kept)));
                 names.extend(listed.filter_map(|it| HeaderName::from_bytes(it.as_bytes()).ok()));
             }
-            "transfer-encoding" => names.push(CONTENT_LENGTH),
+            "transfer-encoding" => {
+                let is_known = |it: &str| it.eq_ignore_ascii_case("chunked") || it.eq_ignore_ascii_case("identity");
+                found.has_unknown_coding |= !items(value).all(is_known);
+                names.push(CONTENT_LENGTH);
+            }
+            "content-length" => {
+                has_irregular_length |= std::mem::replace(&mut has_length, true) || !is_number(value.as_bytes());
+                continue;
+            }
+            "authorization" => {
+                found.has_connection_login |= is_connection_login(value);
+                continue;
+            }
+            "expect" => found.has_expectation = true,
             "keep-alive"
             | "proxy-connection"
             | "proxy-authenticate"
             | "proxy-authorization"
             | "upgrade"
-            | "expect"
             | "http2-settings"
             | INTERNAL_NAME => {}
             "te" if value != "trailers" => {}
@@ -166,11 +194,29 @@ pub(crate) fn clean(headers: &mut HeaderMap, is_trusted: bool) {
     for name in names {
         headers.remove(name);
     }
+    if has_irregular_length {
+        merge_lengths(headers);
+    }
+    found
 }
 
-/// Returns whether the body has a transfer coding besides `chunked`, which would be lost in forwarding.
-pub(crate) fn has_unknown_coding(headers: &HeaderMap) -> bool {
-    list(headers, &TRANSFER_ENCODING).any(|it| !it.eq_ignore_ascii_case("chunked"))
+pub(crate) fn clean_trailers(trailers: &mut HeaderMap, is_trusted: bool) {
+    clean(trailers, is_trusted);
+    trailers.remove(CONTENT_LENGTH);
+}
+
+/// Returns headers as HTTP/1 writes them.
+pub(crate) fn lines(headers: &HeaderMap) -> Vec<u8> {
+    headers
+        .iter()
+        .flat_map(|(name, value)| [name.as_str().as_bytes(), b": ", value.as_bytes(), b"\r\n"].concat())
+        .collect()
+}
+
+/// Returns the size of a request's head as HTTP/2 counts it (RFC 9113, 6.5.2).
+pub(crate) fn http2_size(head: &Parts) -> usize {
+    let target = head.uri.path_and_query().map_or(0, |it| it.as_str().len());
+    head.headers.iter().fold(target, |sum, (name, value)| sum + name.as_str().len() + value.len() + 32)
 }
 
 /// Returns the protocol that a request asks to switch to. `h2c` is ignored, since its requests would bypass routing.
@@ -199,8 +245,9 @@ pub(crate) fn sticky_keys(headers: &HeaderMap) -> impl Iterator<Item = u64> {
 }
 
 pub(crate) fn sticky_cookie(key: u64, path: &str, is_https: bool) -> Option<HeaderValue> {
-    let secure = if is_https { "; Secure" } else { "" };
-    HeaderValue::try_from(format!("{STICKY_COOKIE}{key:x}; Path={path}; HttpOnly; SameSite=Lax{secure}")).ok()
+    // The cookie must go wherever the app's own cookies go, but browsers accept `SameSite=None` only over HTTPS.
+    let same_site = if is_https { "None; Secure" } else { "Lax" };
+    HeaderValue::try_from(format!("{STICKY_COOKIE}{key:x}; Path={path}; HttpOnly; SameSite={same_site}")).ok()
 }
 
 /// Removes a route's prefix from a target that starts with it.
@@ -212,7 +259,34 @@ pub(crate) fn strip_prefix(uri: &Uri, prefix: &str) -> Option<Uri> {
 /// Returns the HTTPS URL of a request.
 pub(crate) fn https_location(host: &str, port: u16, uri: &Uri) -> Option<HeaderValue> {
     let port = if port == 443 { String::new() } else { format!(":{port}") };
-    HeaderValue::try_from(format!("https://{host}{port}{uri}")).ok()
+    let target = uri.path_and_query().map(PathAndQuery::as_str).filter(|it| *it != "*").unwrap_or("/");
+    HeaderValue::try_from(format!("https://{host}{port}{target}")).ok()
+}
+
+/// Parses an address as proxies write it, which may be in brackets or have a port.
+fn parse_address(text: &str) -> Option<IpAddr> {
+    let bare = text.strip_prefix('[').and_then(|it| it.strip_suffix(']')).unwrap_or(text);
+    bare.parse().ok().or_else(|| Some(text.parse::<SocketAddr>().ok()?.ip()))
+}
+
+fn is_connection_login(value: &HeaderValue) -> bool {
+    let scheme = value.as_bytes().split(u8::is_ascii_whitespace).next().unwrap_or_default();
+    ["ntlm", "negotiate", "nego2", "kerberos"].iter().any(|it| scheme.eq_ignore_ascii_case(it.as_bytes()))
+}
+
+fn is_number(text: &[u8]) -> bool {
+    !text.is_empty() && text.iter().all(u8::is_ascii_digit)
+}
+
+/// Reduces a repeated `Content-Length` to one, as HTTP/2 requires. Hyper allows an invalid one only without a body.
+fn merge_lengths(headers: &mut HeaderMap) {
+    let mut lengths = list(headers, &CONTENT_LENGTH).map(|it| it.parse::<u64>().ok());
+    let length = lengths.next().flatten().filter(|first| lengths.all(|it| it == Some(*first)));
+    drop(lengths);
+    match length {
+        Some(length) => headers.insert(CONTENT_LENGTH, length.into()),
+        None => headers.remove(CONTENT_LENGTH),
+    };
 }
 
 /// Some app servers read underscores in a name as hyphens, so those spellings count too.
@@ -299,6 +373,24 @@ mod tests {
             "x-forwarded-port: 443",
         ];
         assert_eq!(forward("10.0.0.1", &CLAIMS), map(&expect));
+    }
+
+    #[test]
+    fn trusted_proxies_may_add_ports() {
+        for (chain, client) in [
+            ("192.0.2.5:51234", "192.0.2.5"),
+            ("[2001:db8::1]:443, 10.0.0.2:1", "2001:db8::1"),
+            ("[2001:db8::1]", "2001:db8::1"),
+            ("192.0.2.5, unknown", "10.0.0.1"),
+        ] {
+            assert_eq!(forward("10.0.0.1", &[&format!("x-forwarded-for: {chain}")])["x-real-ip"], client);
+        }
+    }
+
+    #[test]
+    fn sticky_cookies_cross_sites_over_https() {
+        assert_eq!(sticky_cookie(1, "/", true).unwrap(), "ekiden_sticky=1; Path=/; HttpOnly; SameSite=None; Secure");
+        assert_eq!(sticky_cookie(1, "/", false).unwrap(), "ekiden_sticky=1; Path=/; HttpOnly; SameSite=Lax");
     }
 
     #[test]

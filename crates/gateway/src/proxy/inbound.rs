@@ -3,8 +3,13 @@
 pub(crate) mod accept;
 mod client;
 mod connection;
+mod escaping;
 mod handshake;
+mod local;
 mod plan;
 mod record;
+mod remainder;
 mod request;
 mod response;
+mod stream;
+mod unparsed;

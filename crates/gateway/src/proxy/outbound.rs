@@ -2,5 +2,7 @@
 
 mod backend_search;
 pub(crate) mod exchange;
+pub(crate) mod http1;
 pub(crate) mod pool;
+mod stream;
 pub(crate) mod upload;

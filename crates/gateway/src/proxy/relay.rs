@@ -14,6 +14,9 @@ use tokio::io::ReadBuf;
 /// How long the other direction may continue after an error or a WebSocket's end.
 const GRACE: Duration = Duration::from_secs(3);
 
+/// How long a reset waits for the bytes before it to be delivered, since it discards those that are not.
+const RESET_DELAY: Duration = Duration::from_millis(100);
+
 thread_local! {
     /// All of a worker's connections read into this buffer, so an idle one needs none of its own.
     static BUFFER: RefCell<Box<[u8]>> = RefCell::new(vec![0; 64 * 1024].into());
@@ -28,6 +31,11 @@ struct Pipe {
     has_read_end: bool,
     is_done: bool,
     has_failed: bool,
+    /// The source has reset its connection. Only the first read or write after that reports it.
+    is_source_reset: bool,
+    is_target_reset: bool,
+    /// End a reset stream like any other, because its own protocol shows whether it is complete.
+    hides_reset: bool,
     copied: u64,
     frames: Option<Frames>,
     /// Send a close frame at the next frame boundary.
@@ -36,7 +44,7 @@ struct Pipe {
     has_closed: bool,
 }
 
-/// Copies both ways until both have ended, passing on a half-close. Returns the bytes sent to the client.
+/// Copies both ways until both have ended, passing on a half-close or a reset. Returns the bytes sent to the client.
 ///
 /// With `close_websocket`, the connection is a WebSocket, whose client gets close code 1001 when that future is ready.
 pub(crate) async fn relay(
@@ -46,12 +54,18 @@ pub(crate) async fn relay(
 ) -> u64 {
     let is_websocket = close_websocket.is_some();
     let mut close = pin!(close_websocket.map(futures::FutureExt::fuse));
-    let (mut up, mut down) = (Pipe::default(), Pipe { frames: is_websocket.then(Frames::default), ..Pipe::default() });
+    let pipe = || Pipe { hides_reset: is_websocket, ..Pipe::default() };
+    let (mut up, mut down) = (pipe(), Pipe { frames: is_websocket.then(Frames::default), ..pipe() });
     let mut grace = None;
     poll_fn(|cx| {
         down.should_close |= close.as_mut().as_pin_mut().is_some_and(|it| it.poll(cx).is_ready());
+        up.is_source_reset |= down.is_target_reset;
         up.advance(cx, client, app);
+        down.is_source_reset |= up.is_target_reset;
         down.advance(cx, app, client);
+        if [&up, &down].iter().any(|it| it.is_done && it.must_reset()) {
+            return Poll::Ready(());
+        }
         if up.is_done && down.is_done {
             return Poll::Ready(());
         }
@@ -61,16 +75,26 @@ pub(crate) async fn relay(
         Poll::Pending
     })
     .await;
+    if up.must_reset() || down.must_reset() {
+        Box::pin(tokio::time::sleep(RESET_DELAY)).await;
+        client.reset_on_drop();
+        app.reset_on_drop();
+    }
     down.copied
 }
 
 impl Pipe {
+    const fn must_reset(&self) -> bool {
+        self.is_source_reset && !self.hides_reset
+    }
+
     fn advance(&mut self, cx: &mut Context<'_>, from: &mut dyn Io, to: &mut dyn Io) {
         if !self.is_done
             && let Poll::Ready(result) = BUFFER.with_borrow_mut(|buffer| self.copy(cx, from, to, buffer))
         {
             self.is_done = true;
             self.has_failed |= result.is_err();
+            self.is_target_reset = result.is_err_and(|it| it.kind() == io::ErrorKind::ConnectionReset);
         }
     }
 
@@ -91,7 +115,8 @@ impl Pipe {
                 self.needs_flush = true;
             }
             if self.has_read_end {
-                return Pin::new(&mut *to).poll_shutdown(cx);
+                let to = Pin::new(&mut *to);
+                return if self.must_reset() { to.poll_flush(cx) } else { to.poll_shutdown(cx) };
             }
             if self.should_close && !self.has_closed && self.frames.as_ref().is_some_and(Frames::may_close) {
                 (self.unwritten, self.has_closed) = (bytes::Bytes::from_static(&GOING_AWAY), true);
@@ -106,6 +131,8 @@ impl Pipe {
                 return Poll::Pending;
             };
             self.has_failed |= result.is_err();
+            // Many TLS clients close without `close_notify`.
+            self.is_source_reset |= result.is_err_and(|it| it.kind() != io::ErrorKind::UnexpectedEof);
             self.has_read_end = read.filled().is_empty();
             let bytes = match &mut self.frames {
                 _ if self.has_read_end || self.has_closed => continue,

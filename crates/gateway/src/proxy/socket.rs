@@ -8,11 +8,47 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
+use tokio::net::TcpStream;
 
 /// A connection, with or without TLS.
-pub(crate) trait Io: AsyncRead + AsyncWrite + Unpin + Send {}
+pub(crate) trait Io: AsyncRead + AsyncWrite + Unpin + Send {
+    fn tcp(&self) -> &TcpStream;
 
-impl<T: AsyncRead + AsyncWrite + Unpin + Send> Io for T {}
+    /// Makes dropping the connection reset it.
+    fn reset_on_drop(&self) {
+        let _ = SockRef::from(self.tcp()).set_linger(Some(Duration::ZERO));
+    }
+}
+
+impl Io for TcpStream {
+    fn tcp(&self) -> &TcpStream {
+        self
+    }
+}
+
+impl Io for identity::Stream {
+    fn tcp(&self) -> &TcpStream {
+        Self::tcp(self)
+    }
+}
+
+impl Io for Box<dyn Io> {
+    fn tcp(&self) -> &TcpStream {
+        (**self).tcp()
+    }
+}
+
+impl<T: Io> Io for tokio_rustls::server::TlsStream<T> {
+    fn tcp(&self) -> &TcpStream {
+        self.get_ref().0.tcp()
+    }
+}
+
+impl<T: Io> Io for Socket<T> {
+    fn tcp(&self) -> &TcpStream {
+        self.io.tcp()
+    }
+}
 
 /// Disables Nagle's algorithm, and detects a vanished peer within a minute. Accepted sockets inherit both.
 pub(crate) fn configure(socket: &impl AsFd) -> io::Result<()> {
@@ -52,6 +88,11 @@ pub(crate) struct Socket<T> {
 impl<T: Io> Socket<T> {
     pub(crate) const fn new(io: T) -> Self {
         Self { peeked: Vec::new(), io }
+    }
+
+    /// Returns a stream that starts with bytes that were already read from `io`.
+    pub(crate) const fn resume(io: T, peeked: Vec<u8>) -> Self {
+        Self { peeked, io }
     }
 
     pub(crate) fn peeked(&self) -> &[u8] {

@@ -1,9 +1,10 @@
 //! Limits, timeouts and malformed requests.
 
 use crate::app::{App, full};
-use crate::client::{Client, connect, get, raw, read_all, request};
-use crate::cluster::{Cluster, EDGE, FAR};
+use crate::client::{Client, connect, finish, get, raw, request};
+use crate::cluster::{Cluster, EDGE, FAR, PORT};
 use crate::{NEVER, eventually, within};
+use gateway::proxy::AccessLog;
 use http_body_util::BodyExt as _;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;
@@ -11,30 +12,58 @@ use tokio::io::AsyncWriteExt as _;
 const SHORT: Duration = Duration::from_millis(50);
 
 #[tokio::test]
-async fn rejects_malformed_and_oversized_requests() {
-    let (mut cluster, app) = (Cluster::with(|it| it.limits.max_header_bytes = 4096), App::start("app").await);
+async fn explains_and_logs_malformed_and_oversized_requests() {
+    let (directory, app) = (tempfile::tempdir().unwrap(), App::start("app").await);
+    let log = directory.path().join("access.log");
+    let mut cluster =
+        Cluster::with(|it| (it.limits.max_header_bytes, it.access_log) = (4096, AccessLog::File(log.clone())));
     cluster.web("a", FAR, app.address);
     let large = |size| format!("GET / HTTP/1.1\r\nhost: a.test\r\nx: {}", "x".repeat(size));
-    for (head, status) in [
-        ("not http", 400),
-        ("GET / HTTP/1.1", 400),
-        ("GET / HTTP/1.1\r\nhost: a.test\r\nhost: b.test", 400),
-        ("GET / HTTP/1.1\r\nhost: b@a.test", 400),
-        ("OPTIONS * HTTP/1.1\r\nhost: a.test", 400),
-        ("POST / HTTP/1.1\r\nhost: a.test\r\ncontent-length: 1\r\ncontent-length: 2", 400),
-        ("POST / HTTP/1.1\r\nhost: a.test\r\ntransfer-encoding: gzip, chunked", 501),
-        ("CONNECT a.test:80 HTTP/1.1\r\nhost: a.test", 501),
-        (&large(100_000), 431),
-        (&large(4_000), 200),
-    ] {
-        let mut stream = connect(cluster.http).await;
-        stream.write_all(format!("{head}\r\nconnection: close\r\n\r\n").as_bytes()).await.unwrap();
-        let response = read_all(&mut stream).await;
-        assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{head:.80}: {response:.80}");
+    let post = |rest: &str| format!("POST / HTTP/1.1\r\nhost: a.test\r\n{rest}");
+    let rejected = [
+        ("GET / FTP/1.1", 400, "the first line"),
+        ("GET /a b HTTP/1.1", 400, "without spaces"),
+        ("GET /\x01?secret HTTP/1.1\r\nHost: a.test", 400, "percent-encode"),
+        ("GET / HTTP/1.1", 400, "Host"),
+        ("GET / HTTP/1.1\r\nhost: a.test\r\nhost: b.test", 400, "Host"),
+        ("GET / HTTP/1.1\r\nhost: b@a.test", 400, "Host"),
+        ("GET * HTTP/1.1\r\nhost: a.test", 400, "must be a path"),
+        (&post("content-length: 1\r\ncontent-length: 2"), 400, "ambiguous"),
+        (&post("content-length: +1"), 400, "ambiguous"),
+        (&post("transfer-encoding: chunked, gzip"), 400, "ambiguous"),
+        (&post("transfer-encoding : chunked"), 400, "invalid name"),
+        (&post("transfer-encoding:\r\n chunked"), 400, "folded"),
+        (&post("transfer-encoding: gzip, chunked"), 501, "transfer codings"),
+        ("CONNECT a.test:80 HTTP/1.1\r\nhost: a.test", 501, "CONNECT"),
+        (&large(100_000), 431, "too large"),
+    ];
+    for (head, status, reason) in rejected {
+        let response = finish(connect(cluster.http).await, &format!("{head}\r\n\r\n")).await;
+        let is_explained = response.contains(reason) && response.ends_with("(Ekiden gateway)\n");
+        assert!(response.starts_with(&format!("HTTP/1.1 {status}")) && is_explained, "{head:.80}: {response}");
     }
+    assert!(raw(cluster.http, &(large(4_000) + "\r\nconnection: close\r\n\r\n")).await.starts_with("HTTP/1.1 200"));
     let oversized = request("GET", "a.test/", &[("x", &"x".repeat(5_000))], full(""));
-    assert_eq!(Client::http2(cluster.http).await.send(oversized).await.status, 431);
+    assert!(Client::http2(cluster.http).await.send(oversized).await.text().starts_with("431 Request Header Fields"));
+    assert!(finish(cluster.call(None, "a", PORT).await, "GET / FTP/1.1\r\n").await.contains("the first line"));
+    assert!(finish(cluster.call(None, "a", PORT).await, "GET / HTTP/1.1\r\n\r\n").await.contains("Host"));
+
+    let logged = || std::fs::read_to_string(&log).unwrap();
+    eventually(async || logged().matches(r#""error":"#).count() == rejected.len() + 3).await;
+    assert!(logged().contains(r#""host":"a.test","path":"/\u0001","status":400"#), "{}", logged());
     assert_eq!(app.requests(), 1);
+}
+
+#[tokio::test]
+async fn never_takes_the_body_of_a_rejected_request_for_a_request() {
+    let (mut cluster, app) = (Cluster::start(), App::start("app").await);
+    cluster.web("a", EDGE, app.address);
+    let body = b"GET /caf\xe9 HTTP/1.1\r\nhost: a.test\r\n\r\n";
+    let head = format!("POST http://[/ HTTP/1.1\r\nhost: a.test\r\ncontent-length: {}\r\n\r\n", body.len());
+    let mut stream = connect(cluster.http).await;
+    stream.write_all(&[head.as_bytes(), body].concat()).await.unwrap();
+    assert!(finish(stream, "").await.starts_with("HTTP/1.1 400"));
+    assert_eq!(app.requests(), 0);
 }
 
 #[tokio::test]

@@ -3,6 +3,8 @@
 mod app;
 mod client;
 mod cluster;
+mod connections;
+mod differential;
 mod draining;
 mod failures;
 mod limits;
@@ -10,6 +12,7 @@ mod observability;
 mod protocols;
 mod routing;
 mod services;
+mod wire;
 
 use std::time::Duration;
 

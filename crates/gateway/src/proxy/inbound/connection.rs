@@ -1,24 +1,32 @@
 //! Serves HTTP on one connection, and closes it on a timeout or shutdown.
 
 use super::client::{Client, Origin};
+use super::escaping::{PathFilter, Paths};
 use super::request::handle;
-use crate::proxy::activity::{Activity, Phase, Timeouts, Tracked};
+use super::stream::ClientStream;
+use super::unparsed::Unparsed;
+use crate::proxy::activity::{Activity, Phase, Timeouts};
+use crate::proxy::headers::COUNT_MAX;
 use crate::proxy::metrics::Rejection;
 use crate::proxy::outbound::pool::{self, LocalExecutor};
 use crate::proxy::shared::Permit;
 use crate::proxy::signal::{Flag, instant, now_ms};
 use crate::proxy::socket::Io;
 use crate::proxy::worker::Worker;
+use bytes::Bytes;
 use futures::FutureExt as _;
+use http::StatusCode;
 use hyper::server::conn::{http1, http2};
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use std::cell::OnceCell;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
+use tokio::io::AsyncWriteExt as _;
 
 /// During a shutdown, a connection without a request for this long is unlikely to be about to send one.
 pub(super) const STOPPING_IDLE_MS: u64 = 2_000;
@@ -29,60 +37,108 @@ const CLOSING_MS: u64 = 10_000;
 const LINGER: Duration = Duration::from_secs(2);
 /// The size up to which an HTTP/1 connection's buffers grow.
 const BUFFER_MAX: usize = 128 * 1024;
-/// More than the 100 headers that hyper allows a client, since the first gateway adds some.
-const PEER_HEADERS_MAX: usize = 128;
+/// HTTP/2 requests up to this multiple of the header limit get an explanation. The library rejects larger ones itself.
+const EXPLAINED_HEADER_FACTOR: usize = 4;
 /// Streams on a client's HTTP/2 connection.
 const STREAMS_MAX: u32 = 250;
+/// Streams that a client may cancel before the gateway has seen them. It can cancel all of its streams several times
+/// within one read, as a page does that is scrolled quickly.
+const CANCELLED_STREAMS_MAX: usize = 4 * STREAMS_MAX as usize;
 const STREAM_WINDOW: u32 = 1024 * 1024;
 /// Bounds the memory for one client's uploads.
 const CONNECTION_WINDOW: u32 = 8 * STREAM_WINDOW;
 
 pub(super) async fn serve(worker: Rc<Worker>, io: Box<dyn Io>, is_http2: bool, origin: Origin, permit: Permit) {
     let activity = Arc::new(Activity::new(is_http2));
-    let io = TokioIo::new(Tracked { io, activity: Arc::clone(&activity) });
-    let client = Rc::new(Client { worker, origin, activity, _permit: permit });
-    if is_http2 { Box::pin(serve_http2(&client, io)).await } else { serve_http1(&client, io).await }
+    let mut stream = ClientStream::new(io, Arc::clone(&activity), Bytes::new());
+    let paths = (is_http2 && !matches!(origin, Origin::Peer { .. })).then(Paths::default);
+    stream.path_filter = paths.clone().map(|it| Box::new(PathFilter::new(it)));
+    let client = Rc::new(Client { worker, origin, activity, private: OnceCell::new(), paths, _permit: permit });
+    if is_http2 { Box::pin(serve_http2(&client, stream)).await } else { serve_http1(&client, stream).await }
 }
 
-async fn serve_http1(client: &Rc<Client>, io: TokioIo<Tracked>) {
+/// Serves requests, and starts again after each one that needed a repair.
+async fn serve_http1(client: &Rc<Client>, mut stream: ClientStream) {
+    // Room for more than hyper's default of 100 headers costs two allocations per request.
+    let mut has_many_headers = matches!(client.origin, Origin::Peer { .. });
+    let (mut io, rejection) = loop {
+        let Some((ended, unparsed)) = run_http1(client, stream, has_many_headers).await else { return };
+        let Some(unparsed) = unparsed else { break (ended.io, None) };
+        let repaired = if unparsed.status == StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE {
+            unparsed.bytes.clone().filter(|_| !std::mem::replace(&mut has_many_headers, true))
+        } else {
+            unparsed.with_escaped_url()
+        };
+        let Some(repaired) = repaired else { break (ended.io, Some(unparsed.reject(client))) };
+        stream = ClientStream::new(ended.io, Arc::clone(&client.activity), [repaired, ended.unread].concat().into());
+    };
+    let close = async {
+        if let Some(response) = rejection {
+            io.write_all(response.as_bytes()).await?;
+            io.shutdown().await?;
+        }
+        tokio::io::copy(&mut io, &mut tokio::io::sink()).await
+    };
+    let _ = Box::pin(tokio::time::timeout(LINGER, close)).await;
+}
+
+/// Serves requests until the last one, or one that cannot be parsed. Returns `None` if the connection is unusable.
+async fn run_http1(
+    client: &Rc<Client>,
+    stream: ClientStream,
+    has_many_headers: bool,
+) -> Option<(ClientStream, Option<Unparsed>)> {
     let header_bytes = header_bytes_max(client);
     let mut builder = http1::Builder::new();
     builder.max_header_size(header_bytes).max_buf_size(header_bytes.max(BUFFER_MAX)).header_read_timeout(None);
-    if matches!(client.origin, Origin::Peer { .. }) {
-        builder.max_headers(PEER_HEADERS_MAX);
+    builder.allow_multiple_spaces_in_request_line_delimiters(true);
+    if has_many_headers {
+        // The first gateway adds some.
+        builder.max_headers(if matches!(client.origin, Origin::Peer { .. }) { COUNT_MAX + 16 } else { COUNT_MAX });
     }
     let service = service_fn(|request| handle(Rc::clone(client), request));
-    let mut connection = builder.serve_connection(io, service).with_upgrades();
+    let mut connection = builder.serve_connection(TokioIo::new(stream), service).with_upgrades();
     let close = |it: Pin<&mut http1::UpgradeableConnection<_, _>>| it.graceful_shutdown();
-    let Some(result) = supervise(client, Pin::new(&mut connection), close, None).await else { return };
-    if result.as_ref().is_err_and(hyper::Error::is_parse) {
-        client.worker.shared.metrics.reject(Rejection::BadRequest);
-    } else if result.is_err() {
-        return;
-    }
-    if let Some(mut io) = connection.into_parts().map(|it| it.io.into_inner().io) {
-        let _ = tokio::time::timeout(LINGER, tokio::io::copy(&mut io, &mut tokio::io::sink())).await;
+    let result = supervise(client, Pin::new(&mut connection), close, None).await;
+    let parts = connection.into_parts()?;
+    let stream = parts.io.into_inner();
+    match (result, stream.withheld) {
+        (Some(Ok(())), _) => Some((stream, None)),
+        (Some(Err(error)), Some(status)) => {
+            let unparsed = Unparsed::new(status, error, parts.read_buf, stream.last_read.size);
+            Some((stream, Some(unparsed)))
+        }
+        _ => {
+            if client.activity.needs_reset() {
+                stream.io.reset_on_drop();
+            }
+            None
+        }
     }
 }
 
-async fn serve_http2(client: &Rc<Client>, io: TokioIo<Tracked>) {
+async fn serve_http2(client: &Rc<Client>, stream: ClientStream) {
     let shared = &client.worker.shared;
     let mut builder = http2::Builder::new(LocalExecutor);
-    builder.timer(TokioTimer::new()).max_header_list_size(header_bytes_max(client) as u32);
+    builder.timer(TokioTimer::new());
     // Gateways reconnect without losing a request. Some clients do not, so they get as much time as possible.
     let go_away = if matches!(client.origin, Origin::Peer { .. }) {
         builder.max_concurrent_streams(pool::STREAMS_MAX).initial_stream_window_size(pool::STREAM_WINDOW);
         builder.initial_connection_window_size(pool::CONNECTION_WINDOW).keep_alive_interval(Duration::from_secs(10));
         // The connection carries many clients' requests, so one that cancels many must not close it.
         builder.max_pending_accept_reset_streams(usize::MAX).max_local_error_reset_streams(None);
+        builder.max_header_list_size(header_bytes_max(client) as u32);
         &shared.stopping
     } else {
         builder.max_concurrent_streams(STREAMS_MAX).initial_stream_window_size(STREAM_WINDOW);
-        builder.initial_connection_window_size(CONNECTION_WINDOW);
+        builder
+            .initial_connection_window_size(CONNECTION_WINDOW)
+            .max_pending_accept_reset_streams(CANCELLED_STREAMS_MAX);
+        builder.max_header_list_size((header_bytes_max(client) * EXPLAINED_HEADER_FACTOR) as u32);
         &shared.going_away
     };
     let service = service_fn(|request| handle(Rc::clone(client), request));
-    let connection = pin!(builder.serve_connection(io, service));
+    let connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
     supervise(client, connection, http2::Connection::graceful_shutdown, Some(go_away)).await;
 }
 
@@ -135,6 +191,7 @@ async fn supervise<C: Future>(
                 }
             }
             if !should_close {
+                client.activity.watch_remainders(cx.waker());
                 return Poll::Pending;
             }
             if !std::mem::replace(&mut is_closing, true) {

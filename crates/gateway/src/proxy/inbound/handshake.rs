@@ -133,6 +133,7 @@ async fn service(
         let call = Call { is_tcp: true, ..first_call(declared, Caller::Service(caller)) };
         return Ok(Ready::Tcp { io: Box::new(stream), target, call, client: None });
     }
+    let ip = stream.peer_addr()?.ip();
     // Connection pools open connections long before they use them, so only a shutdown ends this wait.
     let stopped = async {
         shared.stopping.wait().await;
@@ -140,7 +141,7 @@ async fn service(
     };
     tokio::select! {
         biased;
-        ready = detect_version(Socket::new(stream), Origin::Service { caller, target: app, port }) => ready,
+        ready = detect_version(Socket::new(stream), Origin::Service { caller, target: app, port, ip }) => ready,
         () = stopped => Ok(Ready::Finished),
     }
 }

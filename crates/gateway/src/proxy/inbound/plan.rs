@@ -1,24 +1,25 @@
 //! Decides what happens to a request, and prepares its head for the app.
 
 use super::client::{Client, Origin};
-use super::record::Record;
-use crate::proxy::access_log::{self, Entry, text};
+use super::escaping;
+use super::local::LocalResponse;
+use super::record::log_entry;
+use super::response::Active;
 use crate::proxy::balance::App;
 use crate::proxy::call::{Call, Caller, Failure, Hop, Port};
 use crate::proxy::headers::{self, FORWARDED_PREFIX, Host, INTERNAL, REQUEST_ID, Remote};
 use crate::proxy::metrics::Rejection;
+use crate::proxy::outbound::pool::PrivatePool;
 use crate::proxy::router::Miss;
 use crate::proxy::view::{Target, View};
-use http::header::{HOST, USER_AGENT};
 use http::request::Parts;
 use http::{HeaderValue, Method, StatusCode, Version};
 use hyper::upgrade::OnUpgrade;
 use model::gateway::{Challenge, HttpRoute, Route};
+use std::rc::Rc;
 use std::sync::Arc;
 
 const CHALLENGE_PATH: &str = "/.well-known/acme-challenge/";
-/// The status in the access log when the client leaves before the response.
-const CLIENT_CLOSED: u16 = 499;
 
 /// A request that goes to an app.
 pub(super) struct Plan {
@@ -26,34 +27,26 @@ pub(super) struct Plan {
     pub(super) call: Call,
     pub(super) upgrade: Option<OnUpgrade>,
     pub(super) is_https: bool,
-}
-
-/// A response that the gateway gives itself.
-pub(super) enum LocalResponse {
-    Reject(Rejection, StatusCode, &'static str),
-    Fail(Failure),
-    Redirect(HeaderValue),
-    Challenge(String),
+    pub(super) private: Option<Rc<PrivatePool>>,
 }
 
 /// Routes a request and rewrites its head. Also gives it an ID, if its connection is public.
-pub(super) fn plan(
-    client: &Client,
-    head: &mut Parts,
-    has_body: bool,
-    record: &mut Record,
-) -> Result<Plan, LocalResponse> {
-    let shared = &client.worker.shared;
+pub(super) fn plan(client: &Client, head: &mut Parts, active: &mut Active) -> Result<Plan, LocalResponse> {
+    let (shared, record) = (&client.worker.shared, &mut active.record);
+    let is_url_valid = client.paths.as_ref().is_none_or(|it| it.restore(&mut head.uri));
+    let is_too_large = head.version == Version::HTTP_2
+        && !matches!(client.origin, Origin::Peer { .. })
+        && headers::http2_size(head) > shared.config.limits.max_header_bytes;
     let host = headers::normalize(head);
-    let upgrade = head.extensions.remove::<OnUpgrade>().filter(|_| !has_body);
+    let upgrade = head.extensions.remove::<OnUpgrade>();
     let upgrade = upgrade.and_then(|it| Some((it, headers::requested_upgrade(&head.headers)?)));
-    let has_unknown_coding = has_body && headers::has_unknown_coding(&head.headers);
     let (call, remote) = match &client.origin {
         Origin::Public { remote, .. } => (None, Some(remote)),
         Origin::Service { .. } => (None, None),
         Origin::Peer { .. } => (head.headers.remove(&INTERNAL), None),
     };
-    headers::clean(&mut head.headers, remote.is_none_or(|it| it.is_trusted));
+    let found = headers::clean(&mut head.headers, remote.is_none_or(|it| it.is_trusted));
+    active.expects_continue = found.has_expectation;
     if let Some(remote) = remote {
         head.headers.reserve(6);
         head.headers.entry(&REQUEST_ID).or_insert_with(headers::new_request_id);
@@ -62,45 +55,62 @@ pub(super) fn plan(
         }
     }
 
+    if is_too_large {
+        let status = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
+        return Err(LocalResponse::Reject(Rejection::BadRequest, status, headers::TOO_LARGE));
+    }
+    if !is_url_valid {
+        return Err(bad_request(escaping::MALFORMED));
+    }
     let value = host.map_err(bad_request)?;
     let host = Host::parse(&value).ok_or_else(|| bad_request("the Host header is malformed"))?;
-    if head.method == Method::CONNECT || has_unknown_coding {
+    if head.method == Method::CONNECT || found.has_unknown_coding {
         let reason = "the gateway supports neither CONNECT nor transfer codings other than chunked";
         return Err(LocalResponse::Reject(Rejection::BadRequest, StatusCode::NOT_IMPLEMENTED, reason));
     }
-    if !head.uri.path().starts_with('/') {
-        return Err(bad_request("the request target must be a path"));
-    }
+    let path = match head.uri.path() {
+        "*" if head.method == Method::OPTIONS => "/",
+        path if path.starts_with('/') => path,
+        _ => return Err(bad_request("the request target must be a path")),
+    };
     let view = shared.view.load();
     let mut plan = match &client.origin {
         Origin::Public { remote, port } => {
-            let target = find_route(&view, &host, head.uri.path(), *port)?;
+            let target = find_route(&view, &host, path, *port)?;
             record.set_target(target);
             public(client, remote, target, head, &value, &host)?
         }
-        Origin::Service { caller, target, port } => {
+        Origin::Service { caller, target, port, .. } => {
             let target = view.service(target.as_str()).ok_or(LocalResponse::Fail(Failure::NoInstance))?;
             let call = first_call(target.app.port(*port), Caller::Service(caller.clone()));
             authorize(&view, &call, &target.app)?;
             record.set_target(target);
-            Plan { target: Arc::clone(target), call, upgrade: None, is_https: false }
+            Plan::new(target, call)
         }
         Origin::Peer { agent, since } => {
             let call = call.as_ref().and_then(Call::decode).filter(|_| view.trusts(*agent, *since));
             let (app, call) = call.ok_or(LocalResponse::Fail(Failure::Unreachable))?;
             let target = view.service(app).ok_or(LocalResponse::Fail(Failure::NoInstance))?;
             authorize(&view, &call, &target.app)?;
-            Plan { target: Arc::clone(target), call, upgrade: None, is_https: false }
+            Plan::new(target, call)
         }
     };
     if let Some((upgrade, protocol)) = upgrade {
         headers::set_upgrade(&mut head.headers, protocol);
         plan.upgrade = Some(upgrade);
     }
+    if let Some(private) = client.private_pool(found.has_connection_login) {
+        plan.call.prefer = private.instance_of(&plan.target.app).or(plan.call.prefer);
+        plan.private = Some(private);
+    }
     Ok(plan)
 }
 
 impl Plan {
+    fn new(target: &Arc<Target>, call: Call) -> Self {
+        Self { target: Arc::clone(target), call, upgrade: None, is_https: false, private: None }
+    }
+
     pub(super) fn sticky_route(&self) -> Option<&HttpRoute> {
         match &self.target.route {
             Some(Route::Http(route)) if route.sticky => Some(route),
@@ -169,7 +179,7 @@ fn public(
     }
     let address = remote.client(&head.headers, &config.trusted_proxies);
     remote.add_forwarding(&mut head.headers, value, host, address);
-    Ok(Plan { target: Arc::clone(target), call, upgrade: None, is_https })
+    Ok(Plan { is_https, ..Plan::new(target, call) })
 }
 
 fn authorize(view: &View, call: &Call, app: &App) -> Result<(), LocalResponse> {
@@ -183,22 +193,4 @@ fn authorize(view: &View, call: &Call, app: &App) -> Result<(), LocalResponse> {
 
 const fn bad_request(reason: &'static str) -> LocalResponse {
     LocalResponse::Reject(Rejection::BadRequest, StatusCode::BAD_REQUEST, reason)
-}
-
-fn log_entry(head: &Parts, client: std::net::IpAddr) -> Box<Entry> {
-    let header = |name: &http::HeaderName| head.headers.get(name).map(|it| text(it.as_bytes())).unwrap_or_default();
-    let request = access_log::Request {
-        method: text(head.method.as_str().as_bytes()),
-        host: header(&HOST),
-        path: text(head.uri.path().as_bytes()),
-        status: CLIENT_CLOSED,
-        id: header(&REQUEST_ID),
-        user_agent: header(&USER_AGENT),
-    };
-    let protocol = match head.version {
-        Version::HTTP_2 => "HTTP/2",
-        Version::HTTP_10 => "HTTP/1.0",
-        _ => "HTTP/1.1",
-    };
-    Entry::new(client, protocol, Some(request))
 }

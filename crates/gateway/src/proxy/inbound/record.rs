@@ -1,13 +1,21 @@
 //! Accounts for one request or plain TCP connection in the metrics and the access log.
 
-use crate::proxy::access_log::Entry;
+use crate::proxy::access_log::{self, Entry, text};
+use crate::proxy::headers::REQUEST_ID;
 use crate::proxy::outbound::exchange::Served;
 use crate::proxy::view::Target;
 use crate::proxy::worker::Worker;
+use http::Version;
+use http::header::{HOST, USER_AGENT};
+use http::request::Parts;
+use std::net::IpAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
+
+/// The status in the access log when the client leaves before the response.
+const CLIENT_CLOSED: u16 = 499;
 
 /// A request or connection in progress. Dropping it writes its log entry.
 pub(super) struct Record {
@@ -75,4 +83,23 @@ impl Drop for Record {
             logger.write(entry);
         }
     }
+}
+
+/// Returns the log entry of a request that has no response yet.
+pub(super) fn log_entry(head: &Parts, client: IpAddr) -> Box<Entry> {
+    let header = |name: &http::HeaderName| head.headers.get(name).map(|it| text(it.as_bytes())).unwrap_or_default();
+    let request = access_log::Request {
+        method: text(head.method.as_str().as_bytes()),
+        host: header(&HOST),
+        path: text(head.uri.path().as_bytes()),
+        status: CLIENT_CLOSED,
+        id: header(&REQUEST_ID),
+        user_agent: header(&USER_AGENT),
+    };
+    let protocol = match head.version {
+        Version::HTTP_2 => "HTTP/2",
+        Version::HTTP_10 => "HTTP/1.0",
+        _ => "HTTP/1.1",
+    };
+    Entry::new(client, protocol, Some(request))
 }

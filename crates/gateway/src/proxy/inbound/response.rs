@@ -2,11 +2,15 @@
 
 use super::client::Client;
 use super::record::Record;
+use super::remainder;
+use crate::proxy::headers;
 use crate::proxy::load::Lease;
 use crate::proxy::outbound::pool::Link;
+use crate::proxy::outbound::upload::Upload;
 use bytes::Bytes;
 use futures::FutureExt as _;
 use futures::future::LocalBoxFuture;
+use http::Version;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use std::io;
 use std::pin::Pin;
@@ -18,6 +22,9 @@ use std::task::{Context, Poll, ready};
 pub(super) struct Active {
     pub(super) client: Rc<Client>,
     pub(super) record: Record,
+    pub(super) upload: Upload,
+    pub(super) expects_continue: bool,
+    version: Version,
 }
 
 /// The body of a response to a client.
@@ -34,18 +41,21 @@ enum Source {
 /// A response body from an app.
 struct Download {
     body: Incoming,
-    link: Option<Link>,
+    link: Link,
     lease: Lease,
     /// Created only for a body that has to wait, which spares most responses a lock.
     drained: Option<LocalBoxFuture<'static, ()>>,
     is_event_stream: bool,
     has_ended: bool,
+    /// An error that waits until the part before it has been written.
+    error: Option<io::Error>,
 }
 
 impl Active {
-    pub(super) fn new(client: Rc<Client>) -> Self {
+    pub(super) fn new(client: Rc<Client>, version: Version, body: Incoming) -> Self {
         client.activity.begin_request();
-        Self { record: Record::new(&client.worker), client }
+        let (record, upload) = (Record::new(&client.worker), Upload::new(body, &client.activity));
+        Self { client, record, upload, expects_continue: false, version }
     }
 }
 
@@ -56,18 +66,52 @@ impl Drop for Active {
 }
 
 impl ResponseBody {
-    pub(super) fn text(text: impl Into<Bytes>, active: Option<Active>) -> Self {
-        Self { source: Source::Text(text.into()), active }
+    /// Returns the body of a response whose request continues as a tunnel.
+    pub(super) const fn none() -> Self {
+        Self { source: Source::Text(Bytes::new()), active: None }
+    }
+
+    pub(super) fn text(text: String, active: Active) -> Self {
+        Self { source: Source::Text(text.into()), active: Some(active) }
     }
 
     pub(super) fn download(body: Incoming, link: Link, lease: Lease, is_event_stream: bool, active: Active) -> Self {
-        let download = Download { body, link: Some(link), lease, drained: None, is_event_stream, has_ended: false };
+        let download = Download { body, link, lease, drained: None, is_event_stream, has_ended: false, error: None };
         Self { source: Source::App(Box::new(download)), active: Some(active) }
     }
 }
 
 impl Download {
-    fn poll_frame(&mut self, cx: &mut Context<'_>) -> Poll<Option<io::Result<Frame<Bytes>>>> {
+    /// Returns the next frame in the form that the client's protocol needs.
+    fn poll_frame(&mut self, cx: &mut Context<'_>, active: &Active) -> Poll<Option<io::Result<Frame<Bytes>>>> {
+        if let Some(error) = self.error.take() {
+            return Poll::Ready(Some(Err(error)));
+        }
+        let mut frame = match ready!(self.poll_until_drained(cx)) {
+            Some(Ok(frame)) => frame,
+            Some(Err(error)) => {
+                // Hyper discards what it has buffered when a body fails, which may include the headers.
+                self.error = Some(error);
+                cx.waker().wake_by_ref();
+                return Poll::Pending;
+            }
+            None => return Poll::Ready(None),
+        };
+        if let Some(trailers) = frame.trailers_mut() {
+            headers::clean_trailers(trailers, true);
+            if active.version == Version::HTTP_11 && self.has_unknown_size() {
+                active.client.activity.set_trailers(headers::lines(trailers).into());
+                return Poll::Ready(None);
+            }
+        }
+        Poll::Ready(Some(Ok(frame)))
+    }
+
+    fn has_unknown_size(&self) -> bool {
+        self.body.size_hint().exact().is_none()
+    }
+
+    fn poll_until_drained(&mut self, cx: &mut Context<'_>) -> Poll<Option<io::Result<Frame<Bytes>>>> {
         if !self.lease.load.drained.is_set() {
             if let Poll::Ready(frame) = self.poll_app(cx) {
                 self.has_ended = frame.as_ref().is_none_or(|it| it.as_ref().is_ok_and(Frame::is_trailers));
@@ -85,17 +129,27 @@ impl Download {
 
     fn poll_app(&mut self, cx: &mut Context<'_>) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
         match &mut self.link {
-            Some(Link::Http1(connection, _)) => connection.poll_body(&mut self.body, cx),
-            _ => Pin::new(&mut self.body).poll_frame(cx),
+            Link::Http1(connection, _) => connection.poll_body(&mut self.body, cx),
+            Link::Http2(_) => Pin::new(&mut self.body).poll_frame(cx),
         }
     }
 }
 
-impl Drop for Download {
+impl Drop for ResponseBody {
     fn drop(&mut self) {
-        if let Some(link) = self.link.take().filter(|_| self.has_ended || self.body.is_end_stream()) {
-            link.release();
+        let Some(active) = self.active.take() else { return };
+        let mut app = None;
+        if let Source::App(download) = std::mem::replace(&mut self.source, Source::Text(Bytes::new())) {
+            let is_complete = download.has_ended || download.body.is_end_stream();
+            // An HTTP/1.0 body of unknown size ends with its connection.
+            if !is_complete && active.version == Version::HTTP_10 && download.has_unknown_size() {
+                active.client.activity.require_reset();
+            }
+            if is_complete || matches!(download.link, Link::Http2(_)) {
+                app = Some((download.link, download.lease));
+            }
         }
+        remainder::finish(active, app);
     }
 }
 
@@ -103,12 +157,13 @@ impl Body for ResponseBody {
     type Data = Bytes;
     type Error = io::Error;
 
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<io::Result<Frame<Bytes>>>> {
-        let frame = match &mut self.source {
+    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<io::Result<Frame<Bytes>>>> {
+        let Self { source, active: Some(active) } = self.get_mut() else { return Poll::Ready(None) };
+        let frame = match source {
             Source::Text(text) => (!text.is_empty()).then(|| Ok(Frame::data(std::mem::take(text)))),
-            Source::App(download) => ready!(download.poll_frame(cx)),
+            Source::App(download) => ready!(download.poll_frame(cx, active)),
         };
-        if let (Some(active), Some(frame)) = (&mut self.active, &frame) {
+        if let Some(frame) = &frame {
             active.client.activity.record_frame();
             match frame {
                 Ok(frame) => active.record.log_bytes(frame.data_ref().map_or(0, |it| it.len() as u64)),

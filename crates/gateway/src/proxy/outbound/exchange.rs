@@ -1,7 +1,8 @@
 //! Sends a request or opens a TCP stream to an instance, and tries another when that is safe.
 
 use super::backend_search::Search;
-use super::pool::{self, Http1, Key, Link, STREAM_WINDOW};
+use super::http1::Http1;
+use super::pool::{self, Key, Link, PrivatePool, STREAM_WINDOW};
 use super::upload::{RequestBody, Upload};
 use crate::proxy::balance::{Address, App, Backend, Choice};
 use crate::proxy::call::{Call, Failure, Report};
@@ -10,15 +11,12 @@ use crate::proxy::load::Lease;
 use crate::proxy::socket::{Io, batch_write};
 use crate::proxy::view::Target;
 use crate::proxy::worker::Worker;
-use futures::FutureExt as _;
 use http::header::{HOST, TRANSFER_ENCODING};
 use http::request::Parts;
 use http::{HeaderValue, Request, Response, StatusCode, Uri};
 use hyper::body::Incoming;
-use hyper_util::rt::TokioIo;
 use model::gateway::AppProtocol;
 use model::{InstanceId, Version};
-use std::future::poll_fn;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -62,6 +60,8 @@ pub(crate) struct Outgoing<'a> {
     pub(crate) head: &'a Parts,
     pub(crate) upload: &'a Upload,
     pub(crate) is_upgrade: bool,
+    /// The connections to use instead of the shared ones.
+    pub(crate) private: Option<&'a PrivatePool>,
 }
 
 /// One try with one instance.
@@ -128,13 +128,8 @@ pub(crate) async fn open(worker: &Worker, target: &Target, call: &Call) -> Resul
 
 /// Returns the connection of a response that switched protocols.
 pub(crate) async fn upgraded(response: &mut Response<Incoming>, link: Link) -> Result<Box<dyn Io>, Failure> {
-    let Link::Http1(mut connection, _) = link else { return Err(Failure::Broken) };
-    let mut upgrade = hyper::upgrade::on(response);
-    let upgraded = poll_fn(|cx| {
-        connection.drive(cx);
-        upgrade.poll_unpin(cx)
-    });
-    Ok(Box::new(TokioIo::new(upgraded.await.map_err(|_| Failure::Broken)?)))
+    let Link::Http1(connection, _) = link else { return Err(Failure::Broken) };
+    connection.upgraded(response).await.ok_or(Failure::Broken)
 }
 
 impl<'a> Attempt<'a> {
@@ -149,24 +144,35 @@ impl<'a> Attempt<'a> {
 
     async fn send(&self, outgoing: &Outgoing<'_>) -> Sent {
         let is_gateway = matches!(self.address, Address::Gateway(..));
-        if outgoing.is_upgrade {
+        let is_http2_app = || self.app.protocol(self.call.port) == AppProtocol::H2c;
+        if let Some(private) = outgoing.private.filter(|_| !is_http2_app()) {
+            Box::pin(self.send_http1(outgoing, Some(private))).await
+        } else if outgoing.is_upgrade {
             Box::pin(self.send_alone(outgoing)).await
-        } else if is_gateway || self.app.protocol(self.call.port) == AppProtocol::H2c {
+        } else if is_gateway || is_http2_app() {
             Box::pin(self.send_http2(outgoing)).await
         } else {
-            self.send_http1(outgoing).await
+            self.send_http1(outgoing, None).await
         }
     }
 
-    async fn send_http1(&self, outgoing: &Outgoing<'_>) -> Sent {
+    async fn send_http1(&self, outgoing: &Outgoing<'_>, private: Option<&PrivatePool>) -> Sent {
         batch_write().await;
-        let idle = self.worker.pool.idle(Key::Instance(self.backend.key, self.call.port));
-        let (mut connection, is_reused) = match Http1::reuse(&idle) {
+        let idle = match private {
+            Some(private) => private.idle(self.backend.key, self.call.port),
+            None => self.worker.pool.idle(Key::Instance(self.backend.key, self.call.port)),
+        };
+        let (mut connection, is_reused) = match pool::reuse(&idle, private.is_some()) {
             Some(connection) => (connection, true),
             None => (Box::pin(self.connect(Http1::open(self.address))).await?, false),
         };
         let is_idempotent = outgoing.head.method.is_idempotent();
-        let response = connection.send(self.http1_request(outgoing, if is_idempotent { KEEP } else { 0 }));
+        let keep = match self.address {
+            Address::Gateway(..) => KEEP_FOR_GATEWAY,
+            _ if is_idempotent => KEEP,
+            _ => 0,
+        };
+        let response = connection.send(self.http1_request(outgoing, keep));
         let result = match self.address {
             Address::Local(_) => response.await,
             _ => Box::pin(self.unless_lost(response, is_idempotent)).await,
@@ -187,7 +193,8 @@ impl<'a> Attempt<'a> {
     /// Sends a request on an HTTP/1 connection of its own, which an upgrade can take over.
     async fn send_alone(&self, outgoing: &Outgoing<'_>) -> Sent {
         let mut connection = self.connect(Http1::open(self.address)).await?;
-        let response = self.unless_lost(connection.send(self.http1_request(outgoing, KEEP)), true).await?;
+        let response = connection.send(self.http1_request(outgoing, KEEP));
+        let response = self.unless_lost(response, outgoing.head.method.is_idempotent()).await?;
         Ok((response, Link::Http1(connection, None)))
     }
 
@@ -219,7 +226,7 @@ impl<'a> Attempt<'a> {
         let mut head = Request::new(()).into_parts().0;
         head.headers.insert(HOST, HeaderValue::from_static("gateway"));
         headers::set_upgrade(&mut head.headers, HeaderValue::from_static("tcp"));
-        let outgoing = Outgoing { head: &head, upload: &Upload::default(), is_upgrade: true };
+        let outgoing = Outgoing { head: &head, upload: &Upload::default(), is_upgrade: true, private: None };
         let sent = timeout(3 * LAST_CONNECT_TIMEOUT, self.send_alone(&outgoing)).await;
         let (mut response, link) = sent.map_err(|_| Failure::Unreachable)??;
         let served = self.served(&mut response)?;

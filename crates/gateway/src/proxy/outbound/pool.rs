@@ -1,31 +1,26 @@
 //! A worker's connections to apps and other gateways.
 
+use super::http1::Http1;
 use super::upload::RequestBody;
-use crate::proxy::balance::Address;
+use crate::proxy::balance::{Address, App};
 use crate::proxy::call::{Failure, Port};
 use crate::proxy::node::UNRESPONSIVE;
 use crate::proxy::signal::now_ms;
 use crate::proxy::socket::{self, Io, Socket};
-use bytes::Bytes;
 use futures::FutureExt as _;
-use futures::future::LocalBoxFuture;
-use futures::task::AtomicWaker;
 use http::{Request, Response};
-use hyper::body::{Body as _, Frame, Incoming};
-use hyper::client::conn::{TrySendError, http1, http2};
+use hyper::body::Incoming;
+use hyper::client::conn::{TrySendError, http2};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::error::Error as _;
 use std::future::poll_fn;
 use std::io;
-use std::pin::{Pin, pin};
 use std::rc::Rc;
-use std::sync::Arc;
-use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 use tokio::net::TcpStream;
-use tokio::task::{coop, spawn_local};
+use tokio::task::spawn_local;
 
 /// How long a connection to an app stays idle. Common servers close theirs after 2 s or more, and a request that
 /// crosses that close cannot always be repeated.
@@ -62,21 +57,12 @@ pub(crate) struct Pool {
     http2: RefCell<HashMap<Key, Rc<Multiplexed>>>,
 }
 
+/// The HTTP/1 connections of one client, to which a login such as NTLM belongs. They stay open for as long as it does.
+#[derive(Default)]
+pub(crate) struct PrivatePool(RefCell<HashMap<(u64, Port), Rc<Idle>>>);
+
 /// Idle HTTP/1 connections, each with the time of its last use. The most recent is last.
 pub(crate) type Idle = RefCell<Vec<(Http1, u64)>>;
-
-/// An HTTP/1 connection. It has no task of its own: the request that uses it drives it, which saves task switches.
-pub(crate) struct Http1 {
-    sender: http1::SendRequest<RequestBody>,
-    connection: Option<LocalBoxFuture<'static, ()>>,
-    driver: Arc<Driver>,
-    /// Wakes `driver`.
-    waker: Waker,
-}
-
-/// The task that drives an HTTP/1 connection, for as long as it needs to hear from it.
-#[derive(Default)]
-struct Driver(AtomicWaker);
 
 /// An HTTP/2 connection. Each active request holds a reference.
 pub(crate) struct Http2 {
@@ -104,16 +90,6 @@ pub(crate) enum Link {
 impl<F: Future + 'static> hyper::rt::Executor<F> for LocalExecutor {
     fn execute(&self, future: F) {
         spawn_local(future);
-    }
-}
-
-impl Wake for Driver {
-    fn wake(self: Arc<Self>) {
-        self.0.wake();
-    }
-
-    fn wake_by_ref(self: &Arc<Self>) {
-        self.0.wake();
     }
 }
 
@@ -176,62 +152,18 @@ impl Pool {
     }
 }
 
-impl Http1 {
-    pub(crate) async fn open(address: Address<'_>) -> io::Result<Self> {
-        let mut builder = http1::Builder::new();
-        builder.max_buf_size(HEADER_BYTES_MAX as usize);
-        let io = TokioIo::new(connect(address).await?);
-        let (sender, connection) = builder.handshake(io).await.map_err(io::Error::other)?;
-        let (connection, driver) = (Some(connection.with_upgrades().map(drop).boxed_local()), Arc::<Driver>::default());
-        Ok(Self { sender, connection, waker: Arc::clone(&driver).into(), driver })
+impl PrivatePool {
+    pub(super) fn idle(&self, instance: u64, port: Port) -> Rc<Idle> {
+        let mut connections = self.0.borrow_mut();
+        connections.retain(|_, idle| Rc::strong_count(idle) > 1 || !idle.borrow().is_empty());
+        Rc::clone(connections.entry((instance, port)).or_default())
     }
 
-    /// Takes the most recently used connection, if it is recent enough.
-    pub(crate) fn reuse(idle: &Idle) -> Option<Self> {
-        let (connection, used_ms) = idle.borrow_mut().pop()?;
-        (now_ms() < used_ms + APP_IDLE_MS).then_some(connection)
-    }
-
-    pub(crate) fn send(
-        &mut self,
-        request: Request<RequestBody>,
-    ) -> impl Future<Output = Result<Response<Incoming>, Failure>> {
-        // Only `drive` completes the response, so it needs no waker, and must not be held back by Tokio's budget.
-        let response = coop::unconstrained(self.sender.try_send_request(request));
-        async move {
-            let mut response = pin!(response);
-            poll_fn(|cx| {
-                self.drive(cx);
-                response.as_mut().poll(&mut Context::from_waker(Waker::noop())).map_err(|it| classify(&it))
-            })
-            .await
-        }
-    }
-
-    /// Reads and writes as much as possible.
-    pub(crate) fn drive(&mut self, cx: &Context<'_>) {
-        self.driver.0.register(cx.waker());
-        if self.connection.as_mut().is_some_and(|it| it.poll_unpin(&mut Context::from_waker(&self.waker)).is_ready()) {
-            self.connection = None;
-        }
-    }
-
-    /// Polls the body of this connection's response.
-    pub(crate) fn poll_body(
-        &mut self,
-        body: &mut Incoming,
-        cx: &Context<'_>,
-    ) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
-        // Taking a frame wakes the connection. The task polls again anyway when it wants more, so it is not told.
-        self.driver.0.take();
-        // Only `drive` fills the body, so the body needs no waker.
-        let mut poll = || Pin::new(&mut *body).poll_frame(&mut Context::from_waker(Waker::noop()));
-        let frame = poll();
-        if frame.is_ready() {
-            return frame;
-        }
-        self.drive(cx);
-        poll()
+    /// Returns the key of the instance of `app` to which the client has a connection.
+    pub(crate) fn instance_of(&self, app: &App) -> Option<u64> {
+        let connections = self.0.borrow();
+        let open = connections.iter().filter(|(_, idle)| !idle.borrow().is_empty());
+        open.map(|((instance, _), _)| *instance).find(|it| app.backend(*it).is_some())
     }
 }
 
@@ -244,15 +176,17 @@ impl Http2 {
 }
 
 impl Link {
+    pub(crate) fn prevent_reuse(&mut self) {
+        if let Self::Http1(_, idle) = self {
+            *idle = None;
+        }
+    }
+
     /// Makes the connection available again after a complete response.
     pub(crate) fn release(self) {
         match self {
             Self::Http1(mut http1, Some(idle)) => {
-                if !http1.sender.is_ready() {
-                    http1.drive(&Context::from_waker(Waker::noop()));
-                }
-                http1.driver.0.take();
-                if http1.connection.is_some() && http1.sender.is_ready() {
+                if http1.prepare_reuse() {
                     idle.borrow_mut().push((http1, now_ms()));
                 }
             }
@@ -260,6 +194,12 @@ impl Link {
             Self::Http2(http2) => http2.used_ms.set(now_ms()),
         }
     }
+}
+
+/// Takes the most recently used connection, unless it is shared and has been idle for too long.
+pub(super) fn reuse(idle: &Idle, is_private: bool) -> Option<Http1> {
+    let (connection, used_ms) = idle.borrow_mut().pop()?;
+    (is_private || now_ms() < used_ms + APP_IDLE_MS).then_some(connection)
 }
 
 pub(crate) async fn connect(address: Address<'_>) -> io::Result<Box<dyn Io>> {
@@ -274,7 +214,7 @@ pub(crate) async fn connect(address: Address<'_>) -> io::Result<Box<dyn Io>> {
     })
 }
 
-fn classify(error: &TrySendError<Request<RequestBody>>) -> Failure {
+pub(super) fn classify(error: &TrySendError<Request<RequestBody>>) -> Failure {
     tracing::debug!(error = ?error.error(), "a request to an app failed");
     // A graceful GOAWAY fails only the streams that the server did not process (RFC 9113, 8.7).
     let is_refused = error.error().source().and_then(|it| it.downcast_ref::<h2::Error>()).is_some_and(|it| {

@@ -2,16 +2,18 @@
 
 use crate::proxy::activity::Activity;
 use crate::proxy::headers;
-use crate::proxy::signal::now_ms;
+use crate::proxy::signal::{instant, now_ms};
 use bytes::Bytes;
 use http::HeaderMap;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use std::cell::RefCell;
+use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll, Waker, ready};
+use std::time::Duration;
 
 /// A client's request body. `None` if it has none.
 #[derive(Default)]
@@ -39,6 +41,8 @@ struct Source {
     has_ended: bool,
     has_failed: bool,
     progress_ms: u64,
+    /// The task that waits for the attempts to end.
+    waiter: Option<Waker>,
 }
 
 impl Upload {
@@ -46,10 +50,23 @@ impl Upload {
         if body.is_end_stream() {
             return Self(None);
         }
+        activity.begin_body();
         let (size, activity) = (body.size_hint().exact(), Arc::clone(activity));
-        let (attempt, read, kept, keep, trailers, has_ended, has_failed, progress_ms) = Default::default();
-        let source =
-            Source { body, activity, size, attempt, read, kept, keep, trailers, has_ended, has_failed, progress_ms };
+        let (attempt, read, kept, keep, trailers, has_ended, has_failed, progress_ms, waiter) = Default::default();
+        let source = Source {
+            body,
+            activity,
+            size,
+            attempt,
+            read,
+            kept,
+            keep,
+            trailers,
+            has_ended,
+            has_failed,
+            progress_ms,
+            waiter,
+        };
         Self(Some(Rc::new(RefCell::new(source))))
     }
 
@@ -88,9 +105,52 @@ impl Upload {
         self.0.as_ref().is_some_and(|it| it.borrow().has_failed)
     }
 
-    /// Returns when the last part of the body was read, or 0.
-    pub(crate) fn progress_ms(&self) -> u64 {
-        self.0.as_ref().map_or(0, |it| it.borrow().progress_ms)
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.0.is_none()
+    }
+
+    pub(crate) fn is_unread(&self) -> bool {
+        self.0.as_ref().is_some_and(|it| it.borrow().read == 0)
+    }
+
+    pub(crate) fn has_ended(&self) -> bool {
+        self.0.as_ref().is_none_or(|it| it.borrow().has_ended)
+    }
+
+    /// Returns whether all of the body has been read, which an HTTP/2 stream may confirm only later.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.0.as_ref().map(|it| it.borrow()).is_none_or(|it| it.has_ended || it.size == Some(it.read))
+    }
+
+    /// Returns whether a connection to an app still holds the body.
+    pub(crate) fn is_sending(&self) -> bool {
+        self.0.as_ref().is_some_and(|it| Rc::strong_count(it) > 1)
+    }
+
+    /// Is ready when no connection to an app holds the body any more.
+    pub(crate) fn poll_released(&self, cx: &Context<'_>) -> Poll<()> {
+        let Some(source) = self.0.as_ref().filter(|_| self.is_sending()) else { return Poll::Ready(()) };
+        source.borrow_mut().waiter = Some(cx.waker().clone());
+        Poll::Pending
+    }
+
+    /// Reads and drops the next part of the body. Returns whether there was one.
+    pub(crate) async fn discard(&self) -> bool {
+        let Some(source) = self.0.as_ref().filter(|_| !self.has_failed()) else { return false };
+        self.commit();
+        poll_fn(|cx| source.borrow_mut().poll_data(cx)).await.is_ok_and(|it| it.is_some())
+    }
+
+    /// Returns when no part of the body has been read for `timeout`.
+    pub(crate) async fn stalled(&self, timeout: Duration) {
+        let mut since_ms = now_ms();
+        loop {
+            tokio::time::sleep_until(instant(since_ms + timeout.as_millis() as u64)).await;
+            match self.0.as_ref().map(|it| it.borrow().progress_ms) {
+                Some(progress_ms) if progress_ms > since_ms => since_ms = progress_ms,
+                _ => return,
+            }
+        }
     }
 }
 
@@ -99,11 +159,21 @@ impl Source {
         if self.has_ended {
             return Poll::Ready(Ok(None));
         }
-        let frame = ready!(Pin::new(&mut self.body).poll_frame(cx)).transpose();
+        let frame = match Pin::new(&mut self.body).poll_frame(cx) {
+            Poll::Ready(frame) => frame.transpose().map_err(io::Error::other),
+            // Hyper has passed on everything that arrived, and is not told about a half-close.
+            Poll::Pending if self.activity.is_half_closed() => Err(io::ErrorKind::UnexpectedEof.into()),
+            Poll::Pending => {
+                if !self.activity.is_http2 {
+                    self.activity.upload.register(cx.waker());
+                }
+                return Poll::Pending;
+            }
+        };
         self.progress_ms = now_ms();
         self.activity.record_frame();
         self.has_failed |= frame.is_err();
-        match frame.map_err(io::Error::other)?.map(Frame::into_data) {
+        match frame?.map(Frame::into_data) {
             Some(Ok(data)) => {
                 let is_complete = self.read == self.kept.len() as u64;
                 self.read += data.len() as u64;
@@ -112,17 +182,32 @@ impl Source {
                 } else {
                     self.kept = Vec::new();
                 }
-                self.has_ended = self.body.is_end_stream();
+                if self.body.is_end_stream() {
+                    self.end();
+                }
                 return Poll::Ready(Ok(Some(data)));
             }
             Some(Err(frame)) => {
                 self.trailers = frame.into_trailers().ok();
-                self.trailers.iter_mut().for_each(|it| headers::clean(it, false));
+                self.trailers.iter_mut().for_each(|it| headers::clean_trailers(it, false));
             }
             None => {}
         }
-        self.has_ended = true;
+        self.end();
         Poll::Ready(Ok(None))
+    }
+
+    fn end(&mut self) {
+        self.has_ended = true;
+        self.activity.end_body();
+    }
+}
+
+impl Drop for RequestBody {
+    fn drop(&mut self) {
+        if let Some(waiter) = self.source.as_ref().and_then(|it| it.borrow_mut().waiter.take()) {
+            waiter.wake();
+        }
     }
 }
 
