@@ -39,6 +39,11 @@ pub enum VolumeError {
         /// The allowed directories.
         allowed: String,
     },
+    /// The path is allowed, but is inside or above one that is never mounted.
+    #[error(
+        "volume '{path}' overlaps the system path {system}, which volumes_allowed cannot allow; use another directory"
+    )]
+    System { path: String, system: &'static str },
     /// The path is missing from the sandbox, or is a symlink that leads out of it.
     #[error("volume '{path}' is not among the files fetched into the sandbox")]
     NotFetched { path: String },
@@ -162,15 +167,17 @@ pub(super) fn allowed_path(path: &str, allowed: &[PathBuf]) -> Result<(PathBuf, 
 
 /// Returns the allowed directory that contains a resolved path.
 pub(super) fn check_below(real: &Path, allowed: &[PathBuf]) -> Result<PathBuf, VolumeError> {
-    let is_below = |prefix: &Path| real.starts_with(real_path(prefix));
-    let harmless = real != Path::new("/")
-        && !NEVER.iter().any(|it| is_below(Path::new(it)) || real_path(Path::new(it)).starts_with(real));
-    let root = allowed.iter().map(|it| real_path(it)).find(|it| real.starts_with(it));
-    root.filter(|_| harmless).ok_or_else(|| {
+    let path = || real.display().to_string();
+    let Some(root) = allowed.iter().map(|it| real_path(it)).find(|it| real.starts_with(it)) else {
         let names: Vec<String> = allowed.iter().map(|it| it.display().to_string()).collect();
         let allowed = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
-        VolumeError::NotAllowed { path: real.display().to_string(), allowed }
-    })
+        return Err(VolumeError::NotAllowed { path: path(), allowed });
+    };
+    let overlaps = |system: PathBuf| real.starts_with(&system) || system.starts_with(real);
+    match NEVER.iter().copied().find(|it| overlaps(real_path(Path::new(it)))) {
+        Some(system) => Err(VolumeError::System { path: path(), system }),
+        None => Ok(root),
+    }
 }
 
 fn check_form(path: &str) -> Result<&Path, VolumeError> {
@@ -213,13 +220,14 @@ mod tests {
             (path("out/passwd"), &allowed[..]),
             (path("a"), &[][..]),
             (format!("{}x", real.display()), &allowed[..]),
-            ("/".to_owned(), &[PathBuf::from("/")][..]),
-            ("/var".to_owned(), &[PathBuf::from("/")][..]),
-            ("/var/run/docker.sock".to_owned(), &[PathBuf::from("/var/run")][..]),
-            ("/etc/shadow".to_owned(), &[PathBuf::from("/etc")][..]),
         ] {
             let refused = matches!(allowed_path(&host, allowed), Err(VolumeError::NotAllowed { .. }));
             assert!(refused, "{host} with {allowed:?}");
+        }
+        for (host, allowed) in
+            [("/", "/"), ("/var", "/"), ("/var/run/docker.sock", "/var/run"), ("/etc/shadow", "/etc")]
+        {
+            assert!(matches!(allowed_path(host, &[allowed.into()]), Err(VolumeError::System { .. })), "{host}");
         }
         for host in ["data", "/a/../etc", "/a:/b", ""] {
             assert!(matches!(allowed_path(host, &allowed), Err(VolumeError::Malformed { .. })), "{host}");
