@@ -25,7 +25,7 @@ impl<'a> Warnings<'a> {
         match route {
             Route::Tcp(it) => self.closed_port(it.listen),
             Route::Http(it) if it.tls == Tls::Off => None,
-            Route::Http(it) => self.missing_certificate(&it.host),
+            Route::Http(it) => self.certificate_problem(&it.host),
         }
     }
 
@@ -39,7 +39,7 @@ impl<'a> Warnings<'a> {
         ))
     }
 
-    fn missing_certificate(&self, host: &str) -> Option<String> {
+    fn certificate_problem(&self, host: &str) -> Option<String> {
         if !self.state.has_edge() {
             // Without any edge, another proxy holds the certificates.
             return self.state.approval_hint();
@@ -47,6 +47,7 @@ impl<'a> Warnings<'a> {
         let certificate = self.certificates.get(host)?;
         let problem = match certificate.status.as_str() {
             "expired" => "its certificate has expired",
+            "valid" if certificate.secret.is_some() && certificate.message.is_some() => "its certificate has a problem",
             _ if certificate.serial.is_some() => return None,
             // Only an ACME order takes noticeable time.
             "pending" if certificate.source.as_deref() != Some("acme") => return None,

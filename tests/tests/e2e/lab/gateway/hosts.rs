@@ -172,7 +172,7 @@ fn create_certificate(scratch: &Scratch) {
         "{request} -subj /CN=lab-ca -keyout ca.key -out ca.pem &&
          {request} -subj /CN=lab -keyout leaf.key -out leaf.pem -CA ca.pem -CAkey ca.key \
              -addext basicConstraints=CA:FALSE -addext 'subjectAltName=DNS:*.lab.test,IP:{CLIENT}' &&
-         cat leaf.pem leaf.key >bundle.pem"
+         cat leaf.pem ca.pem leaf.key >bundle.pem"
     );
     output_of(Command::new("sh").args(["-c", &script]).current_dir(scratch.path("")));
 }
