@@ -4,7 +4,7 @@ use super::build::{self, Build};
 use super::diagnostic::Diagnostic;
 use super::expand::{expand, unsupported_field};
 use super::names;
-use super::ports::unpublished;
+use super::ports::{unpublished, unreachable_udp};
 use super::release::release;
 use super::secrets;
 use super::services::{self, Declaration, Services, Templates};
@@ -76,6 +76,7 @@ pub(super) fn apps(root: Node, requested: &Overrides, faults: &mut Vec<Diagnosti
         secrets::check_declarations(&app, faults);
         (if version == Version::V1 { &mut warnings } else { &mut *faults }).extend(secrets::undeclared(&app));
         version.add_defaults(&mut app);
+        warnings.extend(unreachable_udp(&app));
         let mut definition = expand(app, faults);
         set_id(&mut definition, &id);
         releases.extend(release.filter(|it| !it.node.is_null()).map(|it| (apps.len(), it)));

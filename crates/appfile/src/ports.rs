@@ -81,6 +81,22 @@ pub(super) fn unpublished(app: &Node, version: Version) -> Vec<Diagnostic> {
     ports.iter().enumerate().filter_map(warning).collect()
 }
 
+/// Returns a warning for each UDP port of an app with its defaults that is neither published nor on a named network.
+pub(super) fn unreachable_udp(app: &Node) -> Vec<Diagnostic> {
+    if is_on_named_network(app.fields().unwrap_or_default()) {
+        return Vec::new();
+    }
+    let is_unreachable = |port: &&Field| {
+        port.node.get("host").is_some_and(|it| it.data == Data::Bool(false))
+            && port.node.get("protocol").and_then(Node::as_written).is_some_and(|it| it.contains("udp"))
+    };
+    let warning = |port: &Field| {
+        let what = format!("UDP port `{}` is not published, and service names carry only TCP", port.name);
+        Diagnostic::new(port.at, what).hint("publish it with `host: 0`, or put its clients on the same named `network`")
+    };
+    app.get("ports").and_then(Node::fields).unwrap_or_default().iter().filter(is_unreachable).map(warning).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use crate::{Overrides, check, read, shorten};
@@ -95,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn warns_only_about_ports_that_are_unpublished_by_default() {
+    fn warns_only_about_ports_that_are_unpublished_by_default_or_unreachable() {
         for (fields, count) in [
             ("network: shop, ports: { http: 8000, dns: 53/udp, admin: { port: 9000 } }", 3),
             ("networks: [{ mode: container, name: shop }], ports: { http: 8000 }", 1),
@@ -105,6 +121,8 @@ mod tests {
             ("network: bridge, ports: { http: 8000 }", 0),
             ("network: host, ports: { http: 8000 }", 0),
             ("ports: { http: 8000 }", 0),
+            ("ports: { dns: { port: 53, protocol: udp, host: false }, db: { port: 1, host: false } }", 1),
+            ("network: shop, ports: { dns: { port: 53, protocol: udp, host: false } }", 0),
         ] {
             assert_eq!(read_app(fields).0.len(), count, "{fields}");
         }
