@@ -182,6 +182,11 @@ impl Copier<'_> {
                 }
             }
         }
+        match &requested.files {
+            Some(_) if copy.run.pod.is_some() => wrong.push("is a pod, which cannot have files".to_owned()),
+            Some(files) => copy.run.files.clone_from(files),
+            None => {}
+        }
         copy.run.secret_env.retain(|name, _| !requested.env.contains_key(name));
         copy.run.env.extend(requested.env.clone());
         let shared_database = self.copy_release_command(original, requested, &mut copy);

@@ -5,6 +5,7 @@ mod app;
 mod app_queries;
 pub mod autoscale;
 mod constraint;
+mod files;
 mod group;
 mod health;
 mod image;
@@ -22,6 +23,7 @@ pub use app::{
     Policy, PortSpec, Protocol, Residency, RunSpec, Unreachable, UpgradeStrategy,
 };
 pub use constraint::{Constraint, Operator};
+pub use files::{FILES_BYTES_MAX, FILES_MAX, MountedFile, MountedFiles, parent_paths};
 pub use group::{Group, GroupSpec, GroupUpdate, Tombstone};
 pub use health::{
     CheckPort, CheckResult, Health, HealthCheck, HealthKind, Readiness, ReadinessCheck, ReadinessResponse,

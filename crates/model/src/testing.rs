@@ -41,6 +41,7 @@ pub fn app(id: &str, n_ports: usize) -> AppSpec {
             mesos: false,
             tty: false,
             fetch: Vec::new(),
+            files: BTreeMap::new(),
             pod: None,
         }
         .into(),

@@ -91,6 +91,7 @@ fn spec() -> AppSpec {
             mesos: false,
             tty: false,
             fetch: Vec::new(),
+            files: BTreeMap::new(),
             pod: None,
         }
         .into(),

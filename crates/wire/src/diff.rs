@@ -1,14 +1,19 @@
 //! Field-by-field diffs of rendered definitions. Both sides have their defaults filled in, so only real changes appear.
 
+mod files;
+
+pub use files::FILES_PATH;
+
 use crate::v3::FieldChange;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
-/// Metadata fields that are not compared.
-const IGNORED_FIELDS: [&str; 2] = ["version", "versionInfo"];
+/// Fields that are not compared leaf by leaf: metadata, and the files.
+const IGNORED_FIELDS: [&str; 3] = ["version", "versionInfo", "files"];
 
-/// Returns the fields that differ: removed and changed ones first, then added ones.
+/// Returns the fields that differ: removed and changed ones first, then added ones, then files.
 pub fn changes(before: &Map<String, Value>, after: &Map<String, Value>) -> Vec<FieldChange> {
+    let files = files::changes(before.get("files"), after.get("files"));
     let (before, mut after) = (leaves(before), leaves(after));
     let mut changes = Vec::new();
     for (path, old) in before {
@@ -18,6 +23,7 @@ pub fn changes(before: &Map<String, Value>, after: &Map<String, Value>) -> Vec<F
         }
     }
     changes.extend(after.into_iter().map(|(path, new)| FieldChange { path, before: None, after: Some(new) }));
+    changes.extend(files);
     changes
 }
 

@@ -53,6 +53,18 @@ pub const LONG_TEXT_BYTES_MAX: usize = 128 * 1024;
 /// Maximum number of JSON values in a body. Each takes about 70 bytes of memory once parsed, however short its text.
 pub const VALUES_MAX: usize = 1 << 19;
 
+pub use model::{FILES_BYTES_MAX, FILES_MAX};
+
+/// Returns why an app cannot have this many files with this total size, and what to do instead.
+pub fn exceeded_file_limit(count: usize, bytes: usize) -> Option<String> {
+    let limit = if count > FILES_MAX {
+        format!("{FILES_MAX} files and directories")
+    } else {
+        (bytes > FILES_BYTES_MAX).then(|| format!("{} KiB", FILES_BYTES_MAX >> 10))?
+    };
+    Some(format!("an app's `files` can hold at most {limit}; copy larger content into the image with `build`"))
+}
+
 /// Returns the maximum length of the named list.
 pub fn items_max(name: &str) -> usize {
     LISTS.iter().find(|(it, _)| *it == name).map_or(ITEMS_MAX, |(_, max)| *max)

@@ -14,6 +14,7 @@ mod directory;
 mod duplicates;
 mod environment;
 mod fetch;
+mod files;
 mod grants;
 mod group;
 mod health;
@@ -48,6 +49,7 @@ pub use deploy::seconds;
 pub use deploy::{DeployRequest, RequestedApp, deploy_request};
 pub use directory::{DirectoryRequest, apply_request};
 pub use environment::{EnvironmentRequest, check_copy, environment};
+pub use files::file_mode;
 pub use grants::check_granted;
 pub use group::{GroupChange, check_scaled, group, group_patch, group_path};
 pub use limits::ChangeSize;
@@ -142,6 +144,7 @@ fn app_in(
         mesos,
         tty: object.boolean(&mut problems, "tty").unwrap_or(false),
         fetch,
+        files: files::read(&mut problems, &object),
         volumes: container.volumes,
         network: attachment.network,
         ports: attachment.ports,
@@ -151,6 +154,7 @@ fn app_in(
     run.unlimited_memory = unsupported::read_limits(&mut problems, &object, &run.resources);
     let mut spec = AppSpec { id: id.clone(), instances, run: run.into(), policy: policy.into() };
     autoscale::read(&mut problems, &mut spec);
+    files::check_mounts(&mut problems, &spec.run);
     policy::check_job(&mut problems, &spec);
     settings::check(&mut problems, &spec);
     settings::check_release(&mut problems, &spec);

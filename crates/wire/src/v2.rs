@@ -9,6 +9,7 @@ mod app;
 mod deployment;
 mod error;
 mod event;
+mod file;
 mod group;
 mod health;
 mod info;
@@ -28,6 +29,7 @@ pub use deployment::{
 };
 pub use error::{Details, ErrorBody, ErrorDetail, LockingDeployment};
 pub use event::{Event, EventBody};
+pub use file::MountedFile;
 pub use group::{DeploymentSteps, GroupInfo};
 pub use health::{Command, Health, HealthCheck};
 pub use info::{

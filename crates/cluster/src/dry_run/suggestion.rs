@@ -237,7 +237,10 @@ fn suggest_for_filters(
                 spec.run.parameters.retain(|it| it.0 != "name");
                 fixes.push(Fix::Parameter("name".to_owned()));
             }
-            PlacementFilter::Ports(_) | PlacementFilter::Volume | PlacementFilter::Unschedulable => return None,
+            PlacementFilter::Ports(_)
+            | PlacementFilter::AgentVersion
+            | PlacementFilter::Volume
+            | PlacementFilter::Unschedulable => return None,
         }
     }
     let ground = PlacementTrial::of(state, app, &spec, !short.is_empty(), missing, now);

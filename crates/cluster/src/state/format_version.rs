@@ -5,7 +5,7 @@
 //! Servers announce the version that they can read in the log, and a version is written only once all of them support
 //! it. Until then, any server can be downgraded.
 
-use crate::command::{Command, Step};
+use crate::command::{Command, DeployCommand, Step};
 use crate::state::State;
 use model::settings::SettingsTable;
 use model::{AppSpec, GroupUpdate, Settings, VolumeChange};
@@ -184,6 +184,9 @@ const NODE_DEFAULTS: u32 = 12;
 /// Apps without a memory limit.
 const UNLIMITED_MEMORY: u32 = 12;
 
+/// Adds the files in definitions.
+const MOUNTED_FILES: u32 = 12;
+
 /// Adds replicated services.
 pub(crate) const REPLICAS: u32 = 12;
 
@@ -215,7 +218,6 @@ impl Command {
             | Self::ApproveEdge { .. }
             | Self::RenewCertificate { .. }
             | Self::ChangeCertificates { .. } => GATEWAYS,
-            Self::PutEnvironment { options, .. } if options.network_of.is_some() => GATEWAYS,
             Self::ReportInventory { .. }
             | Self::ChangeVolumes { change: VolumeChange::Restore { force: true, .. } } => MISSING_VOLUMES,
             Self::ChangeVolumes { change: VolumeChange::Import { options, .. } } if !model::is_default(options) => {
@@ -244,13 +246,12 @@ impl Command {
             Self::Apply { request } if !request.override_environments.is_empty() => SEPARATE_ENVIRONMENTS,
             Self::Apply { request } if request.deploy.options.takes_over => TAKEOVERS,
             Self::Deploy { request } | Self::PutEnvironment { request, .. } if request.options.takes_over => TAKEOVERS,
-            Self::Apply { .. } => DIRECTORIES,
-            Self::RestoreApps { .. } => GROUP_ROLLBACKS,
-            Self::PutEnvironment { request, .. }
-                if request.apps.iter().any(|it| required_for_app(&it.0) >= JOB_GATES) =>
-            {
-                JOB_GATES
+            Self::Apply { request } => DIRECTORIES.max(required_for_deploy(&request.deploy)),
+            Self::PutEnvironment { request, .. } if required_for_deploy(request) >= JOB_GATES => {
+                required_for_deploy(request)
             }
+            Self::PutEnvironment { options, .. } if options.network_of.is_some() => GATEWAYS,
+            Self::RestoreApps { .. } => GROUP_ROLLBACKS,
             Self::Revoke { .. } => REVOCATIONS,
             Self::SetSecret { .. } | Self::RemoveSecret { .. } => SECRETS,
             Self::Cordon { .. } => CORDONS,
@@ -273,7 +274,7 @@ impl Command {
             }
             Self::PutEnvironment { .. } | Self::EndEnvironment { .. } => ENVIRONMENTS,
             Self::PutApps { apps, .. } => apps.iter().map(|it| required_for_app(&it.0)).max().unwrap_or(1),
-            Self::Deploy { request } => request.apps.iter().map(|it| required_for_app(&it.0)).max().unwrap_or(1),
+            Self::Deploy { request } => required_for_deploy(request),
             Self::PutGroup { update, .. } => required_for_group(update),
             Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::EndEnvironment { .. })) => ENVIRONMENTS,
             Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::Tick { .. })) => JOBS,
@@ -311,6 +312,11 @@ impl Command {
     }
 }
 
+/// Returns the format version that the definitions in a request require.
+fn required_for_deploy(request: &DeployCommand) -> u32 {
+    request.apps.iter().map(|it| required_for_app(&it.0)).max().unwrap_or(1)
+}
+
 /// Returns the format version that a definition requires.
 fn required_for_app(spec: &AppSpec) -> u32 {
     // Earlier servers ignore the setting, and run the release command only through a job that the app depends on.
@@ -319,6 +325,7 @@ fn required_for_app(spec: &AppSpec) -> u32 {
     let declared = settings.entries().map(|entry| entry.declaration.requires).max().unwrap_or(1);
     let implied = match spec {
         _ if spec.run.unlimited_memory => UNLIMITED_MEMORY,
+        _ if !spec.run.files.is_empty() => MOUNTED_FILES,
         _ if spec.release_command().is_some() && !has_job() => JOB_GATES,
         _ if settings.has_routes() => GATEWAYS,
         _ if !spec.run.named_services().is_empty() => ADDRESSES,

@@ -10,6 +10,7 @@ mod dropped_settings;
 mod environments;
 mod format_versions;
 mod job_runs;
+mod mounted_files;
 mod nodes;
 mod preview_data;
 mod previews;

@@ -176,6 +176,9 @@ pub struct RunSpec {
     pub tty: bool,
     /// Files to download before the process starts.
     pub fetch: Vec<Fetch>,
+    /// The files and directories to mount read-only.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub files: crate::MountedFiles,
     /// The volumes to mount.
     pub volumes: Vec<Volume>,
     /// The network mode.
@@ -579,6 +582,13 @@ impl AppSpec {
     /// Returns whether the app has persistent volumes, which tie replacements to a node.
     pub fn is_resident(&self) -> bool {
         self.run.volumes.iter().any(|it| matches!(it, Volume::Persistent(_)))
+    }
+
+    /// Returns the persistent volumes that start with the image's files, by their `container_path`.
+    pub fn seeded_volumes(&self) -> impl Iterator<Item = &str> {
+        let names = self.policy.settings.seeded_volumes.get().map(|words| &words.0[..]).unwrap_or_default();
+        let persistent = self.run.volumes.iter().filter(|volume| matches!(volume, Volume::Persistent(_)));
+        persistent.map(Volume::container_path).filter(move |path| names.iter().any(|name| name == path))
     }
 
     /// Returns the host port of the app's `n`th port, if it has one.

@@ -118,6 +118,9 @@ declare! {
         /// A name that apps share if their images are built from one source. They wait for each other's release commands.
         build_source: String { label: "EKIDEN_BUILD_SOURCE", kind: Kind::Text },
 
+        /// The persistent volumes that start with the image's files, separated by spaces. Set by a volume's `seed`.
+        seeded_volumes: Words { label: "EKIDEN_SEED_VOLUMES", kind: Kind::Text, requires: 12 },
+
         /// The snapshot that new volumes start from, such as `/staging-db@latest`.
         data_snapshot: SnapshotName { key: "data.snapshot", label: "EKIDEN_DATA", kind: Kind::Text },
         /// A shell command in the container that writes the app's data to stdout, such as `pg_dump app`.

@@ -117,6 +117,8 @@ pub struct CopyOptions {
     pub instances: Option<u32>,
     /// Environment variables to add or override.
     pub env: BTreeMap<String, String>,
+    /// Files that replace those of the original.
+    pub files: Option<crate::MountedFiles>,
     /// The snapshot that initializes its volumes.
     pub data: Option<SnapshotName>,
 }

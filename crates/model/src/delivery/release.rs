@@ -11,7 +11,7 @@ pub const RELEASES_KEPT: usize = 100;
 /// Maximum number of releases across all projects.
 pub const RELEASES_MAX: usize = 1_000;
 
-/// Maximum encoded size of a release.
+/// Maximum encoded size of a release, apart from the allowance for its files.
 pub const RELEASE_BYTES_MAX: usize = 128 << 10;
 
 /// A release of a project.

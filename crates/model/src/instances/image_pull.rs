@@ -114,6 +114,11 @@ impl NodeDescription {
         self.protocol_revision() >= 3
     }
 
+    /// Returns whether its agent can mount an app's files, and fill new volumes from the image.
+    pub fn mounts_files(&self) -> bool {
+        self.protocol_revision() >= 3
+    }
+
     fn protocol_revision(&self) -> u32 {
         self.versions.get(PROTOCOL_REVISION_KEY).and_then(|text| text.parse().ok()).unwrap_or(1)
     }

@@ -3,7 +3,7 @@
 use super::Problems;
 use super::lock::{single_line, strict_result};
 use super::read::Object;
-use super::{image, limits};
+use super::{files, image, limits};
 use crate::limits::INSTANCES_MAX;
 use crate::time;
 use model::{
@@ -113,7 +113,7 @@ fn apps(problems: &mut Problems, object: &Object) -> BTreeMap<AppId, CopyOptions
 }
 
 fn copy(problems: &mut Problems, object: &Object) -> CopyOptions {
-    object.check_known(problems, &["image", "instances", "env", "data"]);
+    object.check_known(problems, &["image", "instances", "env", "files", "data"]);
     let env = limits::labels(problems, object, "env");
     for name in env.keys().filter(|it| it.is_empty() || it.contains('=')) {
         problems.invalid(&format!("{}/{name}", object.at("env")), "a variable's name must not be empty or contain '='");
@@ -126,6 +126,7 @@ fn copy(problems: &mut Problems, object: &Object) -> CopyOptions {
         image: object.get("image").map(|_| image::read(problems, object, "image")),
         instances: object.int(problems, "instances", 0, INSTANCES_MAX).map(|it| it as u32),
         env,
+        files: object.get("files").map(|_| files::read(problems, object)),
     }
 }
 
@@ -134,5 +135,6 @@ pub fn check_copy(problems: &mut Problems, place: &str, copy: &AppSpec) {
     let mut part = Problems::default();
     limits::check_instances(&mut part, copy);
     limits::check_definition(&mut part, copy);
+    files::check_mounts(&mut part, &copy.run);
     problems.merge_nested(place, part);
 }

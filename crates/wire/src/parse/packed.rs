@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use std::io::{Read as _, Write as _};
 
 /// Limit on the decompressed size.
-const UNPACKED_BYTES_MAX: u64 = 16 * model::RELEASE_BYTES_MAX as u64;
+pub(super) const UNPACKED_BYTES_MAX: u64 = 16 * model::RELEASE_BYTES_MAX as u64;
 
 /// Serializes and compresses a value.
 pub(super) fn pack(it: &impl Serialize) -> Vec<u8> {

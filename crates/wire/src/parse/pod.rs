@@ -125,6 +125,7 @@ pub fn pod(
         parameters: Vec::new(),
         tty: false,
         fetch: Vec::new(),
+        files: model::MountedFiles::new(),
         volumes: Vec::new(),
         network,
         ports: parts.iter().flat_map(|it| it.ports.clone()).collect(),

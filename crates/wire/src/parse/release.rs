@@ -3,11 +3,12 @@
 use super::Problems;
 use super::deploy::{build, commit};
 use super::lock::strict_result;
-use super::packed::{pack, unpack};
+use super::packed::{UNPACKED_BYTES_MAX, pack, unpack};
 use super::read::Object;
 use crate::time;
 use crate::v3::ReleaseContent;
-use model::{Provenance, RELEASE_BYTES_MAX, Release, Timestamp};
+use model::{FILES_BYTES_MAX, Provenance, RELEASE_BYTES_MAX, Release, Timestamp};
+use serde::Deserialize;
 use serde_json::{Map, Value};
 
 /// Parses the body of `PUT /v3/releases/{id}`.
@@ -27,9 +28,14 @@ pub fn release(name: &str, body: &Map<String, Value>) -> Result<Release, Problem
     });
     let mut content = ReleaseContent::default();
     if let Some(it) = object.object(&mut problems, "content") {
-        it.check_known(&mut problems, &["notes", "file", "images"]);
+        it.check_known(&mut problems, &["notes", "file", "images", "files"]);
         it.text(&mut problems, "notes").unwrap_or_default().clone_into(&mut content.notes);
         it.text(&mut problems, "file").unwrap_or_default().clone_into(&mut content.file);
+        match it.get("files").map(Deserialize::deserialize) {
+            Some(Ok(files)) => content.files = files,
+            Some(Err(error)) => problems.invalid(&it.at("files"), format!("must map sources to their files: {error}")),
+            None => {}
+        }
         if let Some(images) = it.object(&mut problems, "images") {
             for (app, _) in images.fields() {
                 if let Some(image) = images.text(&mut problems, app) {
@@ -42,8 +48,12 @@ pub fn release(name: &str, body: &Map<String, Value>) -> Result<Release, Problem
         problems.invalid("/content/file", "must be the app file of the release");
     }
     let packed = pack(&content);
-    if packed.len() > RELEASE_BYTES_MAX {
-        problems.invalid("/content", format!("must be at most {RELEASE_BYTES_MAX} bytes after compression"));
+    // There is room for the files of one app, even if they do not compress.
+    let bytes_max = RELEASE_BYTES_MAX + if content.files.is_empty() { 0 } else { FILES_BYTES_MAX };
+    if packed.len() > bytes_max {
+        problems.invalid("/content", format!("must be at most {bytes_max} bytes after compression"));
+    } else if release_content(&packed).is_none() {
+        problems.invalid("/content", format!("must be at most {UNPACKED_BYTES_MAX} bytes before compression"));
     }
     let provenance = Provenance {
         git: object.object(&mut problems, "git").map(|it| commit(&mut problems, &it)).unwrap_or_default(),
@@ -81,7 +91,10 @@ mod tests {
 
     #[test]
     fn release_round_trips() {
-        let content = json!({ "notes": "# 1.4.0", "file": "project: pay", "images": { "api": "api:1@sha256:a" } });
+        let content = json!({
+            "notes": "# 1.4.0", "file": "project: pay", "images": { "api": "api:1@sha256:a" },
+            "files": { "./a.conf": { "": { "content": "a" } } },
+        });
         let body = json!({ "content": content, "committedAt": "2026-12-24T12:00:00Z", "git": { "sha": "abc" } });
         let read = release("1.4.0", body.as_object().unwrap()).unwrap();
         assert_eq!((&*read.name, &*read.provenance.git.sha), ("1.4.0", "abc"));
@@ -89,6 +102,11 @@ mod tests {
         assert_eq!(release_content(b"no"), None);
         for (body, path) in [
             (json!({}), "/content/file"),
+            (json!({ "content": { "file": "a", "files": { "./a": "b" } } }), "/content/files"),
+            (
+                json!({ "content": { "file": "a", "files": { "./a": { "": { "content": "x".repeat(3 << 20) } } } } }),
+                "/content",
+            ),
             (json!({ "content": { "file": "a", "images": { "api": 1 } } }), "/content/images/api"),
             (json!({ "content": { "file": "a" }, "committedAt": "now" }), "/committedAt"),
             (json!({ "content": { "file": "a", "note": "" } }), "/content/note"),

@@ -6,7 +6,7 @@ use super::read::Object;
 use model::Resources;
 use serde_json::Value;
 
-/// All app fields of Marathon 1.11 and earlier, in both formats.
+/// All app fields of Marathon 1.11 and earlier, in both formats, and `files`.
 pub const KNOWN: &[&str] = &[
     "id",
     "acceptedResourceRoles",
@@ -24,6 +24,7 @@ pub const KNOWN: &[&str] = &[
     "executor",
     "executorResources",
     "fetch",
+    "files",
     "gpus",
     "healthChecks",
     "instances",

@@ -36,6 +36,7 @@ pub fn app(version: &AppVersion) -> v2::App {
         secrets: secrets(&run.secrets),
         executor: String::new(),
         fetch: run.fetch.iter().map(artifact).collect(),
+        files: run.files.iter().map(|(path, file)| (path.clone(), file.into())).collect(),
         gpus: 0,
         health_checks: policy.health_checks.iter().map(health_check).collect(),
         instances: spec.instances,

@@ -45,6 +45,9 @@ pub struct App {
     /// Files to download before the process starts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fetch: Vec<Artifact>,
+    /// Small files and directories to mount read-only, by their path in the container.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub files: BTreeMap<String, super::MountedFile>,
     /// Always 0.
     pub gpus: u32,
     /// Health checks.

@@ -124,6 +124,9 @@ pub struct CopyRequest {
     /// Environment variables to add or override.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, String>,
+    /// Files that replace all those of the original, as in an app's definition.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub files: Option<BTreeMap<String, crate::v2::MountedFile>>,
     /// The snapshot to initialize its volumes from, such as `/staging-db@latest`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data: Option<String>,

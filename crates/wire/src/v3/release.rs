@@ -43,6 +43,10 @@ pub struct ReleaseContent {
     pub file: String,
     /// The image of each app, by its name in the file, with the digest if known.
     pub images: BTreeMap<String, String>,
+    /// The content of each source that the app file names in `files`, by the path inside it. The empty path is the
+    /// source itself.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub files: BTreeMap<String, BTreeMap<String, crate::v2::MountedFile>>,
 }
 
 /// Body of `PUT /v3/releases/{id}`. The last path segment is the release name.

@@ -25,6 +25,8 @@ pub enum PlacementFilter {
     Parameter(String),
     /// Another instance of the app on the node uses the container name.
     ContainerName,
+    /// The node's agent is too old for the app.
+    AgentVersion,
     /// The app's volumes are on other nodes.
     Volume,
     /// The node is lost, degraded, cordoned or in cooldown.
@@ -39,7 +41,9 @@ impl PlacementFilter {
             Self::Memory(_) => Reason::InsufficientMemory,
             Self::Disk(_) => Reason::InsufficientDisk,
             Self::Port(_) | Self::Ports(_) => Reason::InsufficientPorts,
-            Self::Constraint(_) | Self::Parameter(_) | Self::ContainerName => Reason::UnfulfilledConstraint,
+            Self::Constraint(_) | Self::Parameter(_) | Self::ContainerName | Self::AgentVersion => {
+                Reason::UnfulfilledConstraint
+            }
             Self::Role => Reason::UnfulfilledRole,
             Self::Volume => Reason::NoCorrespondingReservationFound,
             Self::Unschedulable => Reason::AgentMaintenance,
@@ -48,7 +52,7 @@ impl PlacementFilter {
 
     /// Returns whether changing the app's definition could avoid it.
     pub const fn is_avoidable(&self) -> bool {
-        !matches!(self, Self::Volume | Self::Unschedulable)
+        !matches!(self, Self::AgentVersion | Self::Volume | Self::Unschedulable)
     }
 
     /// Describes what the node lacks, such as `4192 MiB of memory`.
@@ -67,6 +71,7 @@ impl PlacementFilter {
             Self::Role => "a role that the app accepts".to_owned(),
             Self::Parameter(parameter) => format!("permission for the Docker parameter '{parameter}'"),
             Self::ContainerName => "an unused container name".to_owned(),
+            Self::AgentVersion => "a newer agent".to_owned(),
             Self::Volume => "a free volume of the app".to_owned(),
             Self::Unschedulable => "a schedulable status".to_owned(),
         }
@@ -94,6 +99,7 @@ impl PlacementRules<'_> {
         if self.name_in_use.contains(node.id()) {
             filters.push(PlacementFilter::ContainerName);
         }
+        filters.extend(self.outdated_agent(node).map(|_| PlacementFilter::AgentVersion));
         if !node.is_schedulable() || !self.may_try(node) {
             filters.push(PlacementFilter::Unschedulable);
         }

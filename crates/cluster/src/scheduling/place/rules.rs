@@ -24,6 +24,10 @@ pub struct PlacementRules<'a> {
     roles: Vec<&'a str>,
     /// The grants that a node must have.
     pub(super) required_grants: Vec<RequiredGrant>,
+    /// The app has files, which earlier agents would leave out.
+    has_files: bool,
+    /// New volumes start with the image's files, which earlier agents would not copy.
+    seeds_volumes: bool,
     pub(super) needed: Resources,
     /// For resident apps: the free reservations by node.
     pub(super) free_reservations: BTreeMap<NodeId, Vec<InstanceId>>,
@@ -105,6 +109,8 @@ impl<'a> PlacementRules<'a> {
         let mut rules = Self {
             roles: spec.policy.required_roles(),
             required_grants: spec.run.required_grants().collect(),
+            has_files: !spec.run.files.is_empty(),
+            seeds_volumes: spec.seeded_volumes().next().is_some(),
             needed,
             free_reservations: if resident { homes } else { BTreeMap::new() },
             held_reservations: held.map(|volume| &volume.node).collect(),
@@ -161,7 +167,7 @@ impl<'a> PlacementRules<'a> {
             Some(Reason::UnfulfilledConstraint)
         } else if self.n_new_reservations == Some(0) {
             Some(Reason::NoCorrespondingReservationFound)
-        } else if self.replica_obstacle(node).is_some() {
+        } else if self.replica_obstacle(node).is_some() || self.outdated_agent(node).is_some() {
             Some(Reason::UnfulfilledConstraint)
         } else {
             self.lacks(node, &self.needed)
@@ -205,6 +211,13 @@ impl<'a> PlacementRules<'a> {
         self.roles.is_empty() || node.field(ROLE).is_some_and(|it| self.roles.contains(&it))
     }
 
+    /// Returns what the app needs that a node's agent is too old for.
+    pub(super) fn outdated_agent(&self, node: &Node) -> Option<&'static str> {
+        let seeds = self.seeds_volumes && !self.free_reservations.contains_key(node.id());
+        let needs = if self.has_files { "mount `files`" } else { seeds.then_some("`seed` a new volume")? };
+        (!node.description.mounts_files()).then_some(needs)
+    }
+
     /// Returns a required grant that the node lacks.
     fn denied(&self, node: &Node) -> Option<&RequiredGrant> {
         self.required_grants.iter().find(|it| !node.description.grants.allows(it))
@@ -213,7 +226,8 @@ impl<'a> PlacementRules<'a> {
     pub(super) fn lacks(&self, node: &Node, wanted: &Resources) -> Option<Reason> {
         let free = node.free();
         let is_restart = self.restart_node == Some(node.id()) && node.status == NodeStatus::Ready;
-        if self.denied(node).is_some() || self.name_in_use.contains(node.id()) {
+        let omits_files = self.has_files && !node.description.mounts_files();
+        if self.denied(node).is_some() || omits_files || self.name_in_use.contains(node.id()) {
             Some(Reason::UnfulfilledConstraint)
         } else if !(node.is_schedulable() || is_restart) || !self.may_try(node) {
             Some(Reason::AgentMaintenance)
@@ -282,6 +296,7 @@ impl<'a> PlacementRules<'a> {
                     .map(|it| it.describe_violation(node))
                     .or_else(denied)
                     .or_else(named)
+                    .or_else(|| Some(format!("its agent is too old to {}; upgrade it", self.outdated_agent(node)?)))
                     .or_else(|| self.replica_obstacle(node).map(str::to_owned))
                     .unwrap_or_default()
             }
