@@ -4,8 +4,9 @@
 //! | Path in the data directory | Contents |
 //! |---|---|
 //! | `volumes/<reservation>/<volume>` | persistent volumes |
+//! | `volumes/<reservation>.seed` | new volumes that are being filled from an image |
 //! | `reservations/<reservation>` | the list of created volumes; a listed volume that is missing is lost |
-//! | `sandboxes/<instance>/…` | container sandboxes and a pod's shared volumes |
+//! | `sandboxes/<instance>/…` | container sandboxes, the app's `files` and a pod's shared volumes |
 //! | `copies/<reservation>` | the progress of a copy to or from another node |
 //! | `cache/` | cached fetched files |
 //! | `packed/` | snapshots waiting for upload |
@@ -16,8 +17,10 @@
 //! of the host out.
 
 mod copies;
+mod files;
 mod restic;
 mod restores;
+mod seeds;
 mod verifications;
 
 use agent_core::{VolumeDirAction, dir_name, volume_dir_action};
@@ -109,15 +112,20 @@ impl Dirs {
         self.root.join(RESERVATIONS).join(reservation.to_string())
     }
 
+    /// Returns the directory names of the volumes that were created for a reservation.
+    fn recorded_volumes(&self, reservation: InstanceId) -> Result<BTreeSet<String>, Error> {
+        let path = self.record_path(reservation);
+        match fs::read_to_string(&path) {
+            Ok(text) => Ok(text.lines().map(str::to_owned).collect()),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(BTreeSet::new()),
+            Err(source) => Err(Error::Io { path, source }),
+        }
+    }
+
     /// Ensures that these persistent volumes exist. Never replaces a lost volume with an empty one.
     pub(crate) fn make_volumes(&self, reservation: InstanceId, container_paths: &[&str]) -> Result<(), Error> {
         let note = self.record_path(reservation);
-        let noted = match fs::read_to_string(&note) {
-            Ok(text) => text,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
-            Err(source) => return Err(Error::Io { path: note, source }),
-        };
-        let mut made: BTreeSet<String> = noted.lines().map(str::to_owned).collect();
+        let mut made = self.recorded_volumes(reservation)?;
         let before = made.len();
         for container_path in container_paths {
             let path = self.volume(reservation, container_path);
@@ -152,6 +160,7 @@ impl Dirs {
         let note = self.record_path(reservation);
         ignore_not_found(&note, fs::remove_file(&note))?;
         self.remove_copy_records(reservation)?;
+        self.discard_seeds(reservation)?;
         ignore_not_found(&dir, fs::remove_dir_all(&dir))?;
         self.clear_restore_marker(reservation)
     }

@@ -11,6 +11,7 @@ mod error;
 mod events;
 mod exec;
 mod exec_tracker;
+mod files;
 mod freeze;
 mod image_store;
 mod images;
@@ -30,6 +31,7 @@ mod post_mortem;
 mod published;
 mod registry;
 mod secret_references;
+mod seed;
 mod service_names;
 mod spec;
 mod subnets;
@@ -126,6 +128,8 @@ struct Inner {
     may_raise_open_files: OnceCell<bool>,
     /// Held while creating a network.
     networks: tokio::sync::Mutex<()>,
+    /// Held while filling new volumes from an image.
+    seeding: tokio::sync::Mutex<()>,
     zones: zones::Zones,
     /// The temporary instances of verifications that listings have found.
     verifications: std::sync::Mutex<BTreeSet<InstanceId>>,
@@ -241,6 +245,7 @@ impl Docker {
                 log_limit,
                 may_raise_open_files: OnceCell::new(),
                 networks,
+                seeding: tokio::sync::Mutex::new(()),
                 zones,
                 verifications: std::sync::Mutex::default(),
             }),
@@ -391,6 +396,12 @@ impl Docker {
                 return self.handle_failed_start(instance, error, &image).await;
             }
         }
+        // Only apps have persistent volumes and files, and they have one container.
+        match Box::pin(self.seed_volumes(assignment, &pieces[0], &mut pull, listener, &abandoned)).await {
+            Ok(true) => {}
+            Ok(false) => return OperationResult::Cancelled,
+            Err(error) => return self.handle_failed_start(instance, error, &image_of(&pieces[0])).await,
+        }
         if let Err(error) = self.prepare_host(assignment, &place.dirs).await {
             return self.handle_failed_start(instance, error, "").await;
         }
@@ -412,6 +423,9 @@ impl Docker {
         // Nothing writes to the sandbox between this check and the start.
         if let Err(error) = spec::check_fetched(assignment, &place.dirs) {
             return self.handle_failed_start(instance, local_rejection(error.to_string()), "").await;
+        }
+        if let Err(error) = self.write_files(assignment, &pieces[0]).await {
+            return self.handle_failed_start(instance, error, "").await;
         }
         loop {
             while let Some(image) = pull.pop_first() {
@@ -553,6 +567,7 @@ impl Docker {
         }
         for (n, piece) in to_start {
             self.chown_secrets(piece).await.map_err(|it| (with_container_name(it, piece), n))?;
+            self.chown_files(assignment, piece).await.map_err(|it| (it, n))?;
             self.capture_job(assignment, &piece.name).await;
             let options = None::<StartContainerOptions>;
             let started = self.call("start", WRITE_DEADLINE, |it| it.start_container(&piece.name, options)).await;

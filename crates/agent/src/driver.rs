@@ -495,8 +495,11 @@ impl Driver {
 /// Drops the survivors that do not fit in one log entry. They stay orphans, which a user can adopt.
 fn limit_survivors(inventory: &mut model::protocol::Inventory) {
     const BYTES_MAX: usize = 640 << 10;
-    // Apps with data come first.
-    inventory.survivors.sort_by_key(|it| it.assignment.reservation.is_none());
+    // Apps with data come first, and large files must not displace other apps.
+    inventory.survivors.sort_by_key(|it| {
+        let files = it.assignment.spec.iter().flat_map(|spec| spec.run.files.values());
+        (it.assignment.reservation.is_none(), files.map(model::MountedFile::size).sum::<usize>())
+    });
     let mut bytes = 0;
     inventory.survivors.retain(|survivor| {
         bytes += rmp_serde::to_vec_named(survivor).map_or(BYTES_MAX, |it| it.len());
@@ -510,6 +513,7 @@ async fn destroy(docker: &Docker, dirs: Dirs, pool: &BlockingPool, reservation: 
     if !users.is_empty() {
         return Err(format!("the containers of {} still mount them", users.join(", ")));
     }
+    docker.discard_seeds(reservation).await.map_err(|it| it.to_string())?;
     let done = pool.run(move || dirs.destroy_volumes(reservation)).await;
     done.map_err(|it| it.to_string())?.map_err(|it| it.to_string())
 }

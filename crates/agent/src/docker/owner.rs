@@ -29,7 +29,7 @@ impl Docker {
     }
 
     /// Returns the UID that a container runs as.
-    async fn container_uid(&self, container: &str) -> Result<u32, Error> {
+    pub(super) async fn container_uid(&self, container: &str) -> Result<u32, Error> {
         let options = None::<InspectContainerOptions>;
         let found = self.call("inspect", READ_DEADLINE, |it| it.inspect_container(container, options)).await?;
         let user = found.config.and_then(|it| it.user).unwrap_or_default();

@@ -231,7 +231,7 @@ impl Docker {
     }
 
     /// Removes a container. Pods need `force`, because parts of a half-created pod may still run.
-    async fn remove_one(&self, name: &str, force: bool) -> Result<(), Error> {
+    pub(super) async fn remove_one(&self, name: &str, force: bool) -> Result<(), Error> {
         let options = RemoveContainerOptions { v: true, force, ..Default::default() };
         match self.call("remove", WRITE_DEADLINE, |it| it.remove_container(name, Some(options))).await {
             Ok(()) | Err(Error::Refused { status: 404, .. }) => Ok(()),

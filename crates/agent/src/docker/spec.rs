@@ -388,6 +388,10 @@ fn mounts(assignment: &Assignment, run: &RunSpec, place: &HostContext) -> Result
     if needs_sandbox(run) {
         mounted.bind(&place.dirs.sandbox(assignment.instance, ""), SANDBOX, false);
     }
+    for path in run.file_mounts() {
+        let inside = mount_point(path).ok_or_else(|| VolumeError::inside(path))?;
+        mounted.bind(&place.dirs.mounted_file(assignment.instance, path), &inside, true);
+    }
     for volume in &run.volumes {
         let (kept, path, mode) = match volume {
             Volume::Persistent(it) => (&it.container_path, &it.container_path, it.mode),

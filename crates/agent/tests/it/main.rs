@@ -5,6 +5,7 @@ mod consul;
 mod diagnostics;
 mod docker;
 mod faulty_docker;
+mod files;
 mod health;
 mod pods;
 mod processes;
