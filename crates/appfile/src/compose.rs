@@ -8,12 +8,14 @@
 //! | `extend` | resolves `extends` |
 //! | `service` | converts each key, with `build`, `process`, `privileges`, `network`, `ports`, `routes`, `health`, `mounts` and `deploy` |
 //! | `relations`, `mentions`, `one_shot` | find out which services wait for or call each other, and which are jobs |
+//! | `data_directories`, `project_files` | convert bind mounts and configs |
 //! | `log` | records the outcome for each key |
 //! | `write` | writes the app file, with comments where the user must decide |
 //!
 //! This module does no I/O. It reads other files through a callback.
 
 mod build;
+mod data_directories;
 mod deploy;
 mod dotenv;
 mod environment;
@@ -30,6 +32,7 @@ mod one_shot;
 mod ports;
 mod privileges;
 mod process;
+mod project_files;
 mod relations;
 mod routes;
 mod scalar;
@@ -79,6 +82,8 @@ pub struct ImportContext<'a> {
     pub var: &'a dyn Fn(&str) -> Option<String>,
     /// Reads a file by its absolute path.
     pub read: &'a dyn Fn(&Path) -> io::Result<Vec<u8>>,
+    /// Reads a file or directory by its absolute path, as a deploy does for `files`.
+    pub read_tree: &'a dyn Fn(&Path) -> io::Result<crate::files::Tree>,
 }
 
 /// The result of an import.
@@ -156,6 +161,7 @@ pub fn import(text: &str, context: &ImportContext<'_>) -> Result<Import, Vec<Dia
     let from_variable = get("COMPOSE_PROFILES").map(|it| it.value).unwrap_or_default();
     let profiles = context.profiles.iter().map(String::as_str).chain(from_variable.split(',').map(str::trim)).collect();
     wanted.retain(|it| is_enabled(it, &profiles, &mut log, &mut left));
+    data_directories::rewrite(&mut wanted, root.get("volumes"), context, &mut log);
     let mentions = mentions::Mentions::of(&wanted);
     let mut guessed_jobs = one_shot::guessed(&wanted, &mentions);
     guessed_jobs.retain(|service, _| jobs.insert(service.clone()));
@@ -187,7 +193,9 @@ pub fn import(text: &str, context: &ImportContext<'_>) -> Result<Import, Vec<Dia
     let secrets = project.secrets.take().into_list();
     let import_command = (!secrets.is_empty()).then_some(context.import_command);
     let text = write::write(context.file, &project.name, &apps, import_command, &left);
-    let (read, mut diagnostics) = crate::read(&text, &Overrides::default());
+    let (mut read, mut diagnostics) = crate::read(&text, &Overrides::default());
+    let mut read_source = |source: &str| (context.read_tree)(&forms::normalize_path(&context.output_dir.join(source)));
+    diagnostics.extend(crate::files::resolve(&mut read, &mut read_source));
     diagnostics.extend(read.iter().flat_map(crate::check));
     Ok(Import {
         text,
@@ -331,5 +339,7 @@ fn is_enabled(
 
 #[cfg(test)]
 mod differential_tests;
+#[cfg(test)]
+mod project_files_tests;
 #[cfg(test)]
 mod tests;

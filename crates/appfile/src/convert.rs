@@ -96,6 +96,7 @@ pub fn compose(request: &ComposeRequest) -> GeneratedAppFile {
         import_command: "ekiden secret import --from compose.yaml",
         var: &|_| None,
         read: &|_| Err(io::ErrorKind::NotFound.into()),
+        read_tree: &|_| Err(io::Error::other("only the CLI can read the project's files; run `ekiden init --from`")),
     };
     let import = match compose::import(&request.text, &context) {
         Ok(import) => import,

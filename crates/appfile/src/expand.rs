@@ -3,6 +3,7 @@
 
 mod autoscale;
 mod exec_health;
+mod files;
 mod ingress;
 
 use super::diagnostic::Diagnostic;
@@ -42,6 +43,8 @@ pub(super) fn expand(app: Node, faults: &mut Vec<Diagnostic>) -> Node {
     app.expand_size("disk");
     app.run();
     app.image_and_ports();
+    app.files();
+    app.seeds();
     app.volumes();
     app.health();
     app.place();

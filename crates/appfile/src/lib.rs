@@ -8,6 +8,7 @@
 //! | `expand` | expands short forms |
 //! | `settings` | reads, writes and describes the settings that `wire::settings` declares |
 //! | `build` | parses `build` |
+//! | [`files`] | inlines the sources in `files` |
 //! | `sources` | labels the apps that share a build context |
 //! | `ports` | warns about unpublished ports |
 //! | `release` | generates the job for `release` |
@@ -30,6 +31,7 @@
 
 pub mod compose;
 pub mod convert;
+pub mod files;
 pub mod input;
 pub mod promotion;
 pub mod text;

@@ -122,6 +122,7 @@ pub(super) const APP: Table = Table::declared::<AppSettings>(
         ("autoscale", "Sets the number of instances from the load: `{ min: 2, max: 10, cpu: 70% }`."),
         ("health", "The health check: a path such as `/healthz`, a map, or a list of maps."),
         ("volumes", "Volumes, by name."),
+        ("files", "Small read-only files and directories, by path in the container: `/etc/app.conf: ./app.conf`."),
         ("place", "Placement constraints."),
         ("update", "Rolling update settings."),
         ("restart", "The launch backoff after failures."),
@@ -210,10 +211,26 @@ pub(super) const VOLUME: Table = Table::plain(
     &[
         ("path", "The mount path in the container."),
         ("size", "The size of a persistent volume on the node, which replacement instances reuse: `10GiB`."),
+        (
+            "seed",
+            "Whether a new persistent volume gets the image's files and owner at `path`. On by default in version 2.",
+        ),
         ("from", "A host directory or file to mount."),
         ("driver", "The Docker volume plugin that provides the volume of this name."),
         ("secret", "One of the app's `secrets`, mounted as a file."),
         ("readOnly", "Whether to mount the volume read-only."),
+    ],
+);
+
+/// A file or directory that is part of the app.
+pub(super) const MOUNTED_FILE: Table = Table::plain(
+    "An entry in `files` (at most 256 files and 256 KiB per app):",
+    &[
+        ("source", "The file or directory to read, relative to the app file."),
+        ("content", "The file's text, instead of `source`."),
+        ("mode", "The permissions in octal. Defaults to `0644`, or `0755` for an executable source."),
+        ("base64", "The content of a binary file, as exports write it."),
+        ("directory", "`true` for a directory that has only the entries below it, as exports write it."),
     ],
 );
 
@@ -263,9 +280,25 @@ pub(super) const BACKUP: Table = Table::block("`backup`:", "backup", &[]);
 pub(super) const JOB: Table = Table::block("`job`:", "job", &[]);
 
 /// Every table, in the order of the help.
-pub const TABLES: [Table; 17] = [
-    FILE, BASICS, APP, BUILD, SERVICE, PORT, INGRESS, TLS, AUTOSCALE, HEALTH, VOLUME, PLACE, UPDATE, RESTART, DATA,
-    BACKUP, JOB,
+pub const TABLES: [Table; 18] = [
+    FILE,
+    BASICS,
+    APP,
+    BUILD,
+    SERVICE,
+    PORT,
+    INGRESS,
+    TLS,
+    AUTOSCALE,
+    HEALTH,
+    VOLUME,
+    MOUNTED_FILE,
+    PLACE,
+    UPDATE,
+    RESTART,
+    DATA,
+    BACKUP,
+    JOB,
 ];
 
 /// Renamed keys, as short form, current name and former name. Former names are accepted but never suggested.

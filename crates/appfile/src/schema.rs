@@ -92,11 +92,18 @@ fn short(name: &str) -> Value {
         "health" => either(&[health(), json!({ "type": "array", "items": health() })]),
         "volumes" => {
             let volume = object(names::VOLUME, &|it| match it {
-                "readOnly" => json!({ "type": "boolean" }),
+                "readOnly" | "seed" => json!({ "type": "boolean" }),
                 "size" => text_or_number(),
                 _ => text(),
             });
             json!({ "type": "object", "additionalProperties": volume })
+        }
+        "files" => {
+            let file = object(names::MOUNTED_FILE, &|it| match it {
+                "directory" => json!({ "type": "boolean" }),
+                _ => text_or_number(),
+            });
+            json!({ "type": ["object", "null"], "additionalProperties": either(&[text(), file, json!({ "type": "null" })]) })
         }
         "place" => object(names::PLACE, &|it| match it {
             "only" | "not" | "max" => json!({ "type": "object" }),

@@ -22,7 +22,7 @@ use wire::v2;
 type Fields = Map<String, Value>;
 
 /// The output order of fields. Other fields follow.
-const ORDER: [&str; 32] = [
+const ORDER: [&str; 33] = [
     "id",
     "image",
     "build",
@@ -41,6 +41,7 @@ const ORDER: [&str; 32] = [
     "routeUnhealthy",
     "env",
     "labels",
+    "files",
     "volumes",
     "data",
     "backup",
@@ -66,7 +67,17 @@ const UNPRUNED_FIELDS: [&str; 3] = ["args", "env", "labels"];
 ///
 /// Fails if the definition is invalid.
 pub fn export(definition: &Fields) -> Result<Fields, Problems> {
-    shorten(definition).map(upgrade_app)
+    // The files need no shortening, which would copy them for each field, and may still name their sources.
+    let mut app = definition.clone();
+    let mut files = app.shift_remove(crate::files::KEY);
+    for file in files.iter_mut().filter_map(Value::as_object_mut).flat_map(Map::values_mut) {
+        if let Some(source) = file.get("source").filter(|_| file.get("mode").is_none()) {
+            *file = source.clone();
+        }
+    }
+    let mut app = upgrade_app(shorten(&app)?);
+    app.extend(files.map(|files| (crate::files::KEY.to_owned(), files)));
+    Ok(in_order(app))
 }
 
 /// Converts a definition to the short forms of version 1, keeping its ID.
@@ -83,7 +94,9 @@ pub fn shorten(definition: &Fields) -> Result<Fields, Problems> {
         return Ok(definition.clone());
     }
     prune(&mut app, &means_the_same);
-    for rule in [image, run, sizes, volumes, health, exec_health, place, update, restart, declared::routes] {
+    for rule in
+        [image, run, sizes, volumes, declared::seeds, health, exec_health, place, update, restart, declared::routes]
+    {
         if let Some(shorter) = rule(&app).filter(&means_the_same) {
             app = shorter;
         }

@@ -61,6 +61,7 @@ impl Version {
         let Data::Map(fields) = &mut app.data else { return };
         insert_at(fields, at, &["cpus"], Node::from_json(at, &json!(CPUS)));
         default_runtime_env(fields, at);
+        seed_volumes(fields);
         if is_on_bridge(fields) {
             entries_of(fields, "ports").iter_mut().for_each(|port| unpublish(&mut port.node));
         }
@@ -96,6 +97,18 @@ fn default_runtime_env(app: &mut Vec<Field>, at: Position) {
             insert_at(app, at, &[KEY], Node::text(at, "port"));
         }
         _ => {}
+    }
+}
+
+/// Adds `seed: true` to each persistent volume, unless the app's label already lists them.
+fn seed_volumes(app: &mut [Field]) {
+    if value_of(app, "labels").is_some_and(|labels| labels.get(AppSettings::DECLARED.seeded_volumes.label).is_some()) {
+        return;
+    }
+    for volume in entries_of(app, "volumes").iter_mut().filter(|volume| volume.node.get("size").is_some()) {
+        if let Data::Map(keys) = &mut volume.node.data {
+            insert_at(keys, volume.at, &["seed"], Node::new(volume.at, Data::Bool(true)));
+        }
     }
 }
 

@@ -1,5 +1,7 @@
 //! Formats field-level differences between two definitions.
 
+mod files;
+
 use serde_json::{Map, Value};
 use wire::definition::READ_ONLY_FIELDS;
 use wire::v3::FieldChange;
@@ -25,10 +27,10 @@ pub(crate) fn lines(changes: &[FieldChange]) -> Vec<String> {
     // A digest that comes or goes with its image needs no line of its own.
     let is_news = |change: &&FieldChange| fields.is_empty() || (change.before.is_some() && change.after.is_some());
     let digests = digests.into_iter().filter(is_news).map(digest_line);
-    let mut lines: Vec<String> = fields.iter().copied().map(line).chain(digests).collect();
-    if lines.len() > LINES_MAX {
-        let more = lines.len() - LINES_MAX;
-        lines.truncate(LINES_MAX);
+    let of_field = |change: &&FieldChange| files::lines(change).unwrap_or_else(|| vec![line(change)]);
+    let mut described = fields.iter().map(of_field).chain(digests.map(|line| vec![line]));
+    let mut lines: Vec<String> = described.by_ref().take(LINES_MAX).flatten().collect();
+    if let more @ 1.. = described.count() {
         lines.push(format!("and {more} more changes"));
     }
     lines

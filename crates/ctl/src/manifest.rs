@@ -4,6 +4,7 @@ pub(crate) mod deploy_request;
 pub(crate) mod directory;
 pub(crate) mod encrypted_secrets;
 pub(crate) mod file;
+pub(crate) mod mounted_files;
 pub(crate) mod service_templates;
 mod shared_services;
 pub(crate) mod template;

@@ -142,6 +142,7 @@ fn run_importer(dir: &Path, bytes: &[u8]) -> Option<Import> {
         env_files: &[],
         secret_names: &[],
         import_command: "",
+        read_tree: &|_| Err(std::io::ErrorKind::NotFound.into()),
         var: &|name| ENVIRONMENT.iter().find(|it| it.0 == name).map(|it| it.1.to_owned()),
         read: &|path| std::fs::read(path),
     };

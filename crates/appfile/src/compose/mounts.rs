@@ -2,7 +2,7 @@
 
 use super::forms::{is_true, items, list, name, normalize_path};
 use super::secrets::SecretSource;
-use super::service::{AppBuilder, DOCKER_SOCKET_WARNING};
+use super::service::AppBuilder;
 use super::variables::Definitions;
 use crate::{Field, Node, Position};
 use serde_json::{Map, Value, json};
@@ -10,12 +10,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// A mount in short or long syntax.
-struct Mount {
-    at: Position,
+pub(super) struct Mount {
+    pub(super) at: Position,
     kind: String,
     source: Option<String>,
-    target: String,
-    read_only: bool,
+    pub(super) target: String,
+    pub(super) read_only: bool,
 }
 
 impl AppBuilder<'_> {
@@ -31,7 +31,10 @@ impl AppBuilder<'_> {
         }
         for (mount, it) in mounts.into_entries() {
             match (mount.kind.as_str(), &mount.source) {
-                ("volume", Some(source)) => self.volume(&mount, source),
+                ("volume", Some(source)) => {
+                    self.volume(&mount, source);
+                    self.keep_empty_if_nocopy(&mount, &it);
+                }
                 ("volume", None) => {
                     let what =
                         format!("{} is an anonymous volume, so its data is removed with the container", mount.target);
@@ -59,10 +62,8 @@ impl AppBuilder<'_> {
                     "bind" | "volume" | "tmpfs" => {
                         for it in it.node.fields().unwrap_or_default() {
                             match it.name.as_str() {
-                                "create_host_path" | "nocopy" | "labels" | "recursive" => {
-                                    self.log
-                                        .differs(it.at, "Ekiden mounts the source as it is and copies nothing into it");
-                                }
+                                "create_host_path" | "nocopy" => {}
+                                "labels" | "recursive" => self.log.differs(it.at, "the option is dropped"),
                                 _ => self.skip(it, "a volume is always mounted whole, and only for its own container"),
                             }
                         }
@@ -91,8 +92,9 @@ impl AppBuilder<'_> {
         };
         let kind = if first.starts_with(['.', '/', '~']) { "bind" } else { "volume" };
         let read_only = mode.rsplit(',').find(|it| matches!(*it, "ro" | "rw")) == Some("ro");
-        for option in
-            mode.split(',').filter(|it| !matches!(*it, "" | "ro" | "rw" | "cached" | "consistent" | "delegated"))
+        for option in mode
+            .split(',')
+            .filter(|it| !matches!(*it, "" | "ro" | "rw" | "nocopy" | "cached" | "consistent" | "delegated"))
         {
             self.log.differs(at, format!("the mount option `{option}` is dropped"));
         }
@@ -110,9 +112,7 @@ impl AppBuilder<'_> {
             volume["size"] = "1GiB".into();
             let others = self.other_volume_users(source);
             let what = if others.is_empty() {
-                format!(
-                    "`{source}` starts empty on one node, which reserves its size; the app is then tied to that node"
-                )
+                format!("`{source}` is created on one node, which reserves its size; the app is then tied to that node")
             } else {
                 format!(
                     "`{source}` is now private to this app, but was shared with {}; to share it, replace `size` with \
@@ -134,26 +134,7 @@ impl AppBuilder<'_> {
         others.chain((more > 0).then(|| format!("{more} more"))).collect()
     }
 
-    /// Converts a bind mount.
-    fn bind_mount(&mut self, mount: &Mount, source: &str) {
-        if source.ends_with("/docker.sock") {
-            let key = Field { name: source.to_owned(), at: mount.at, node: Node::text(mount.at, source) };
-            return self.block(&key, DOCKER_SOCKET_WARNING);
-        }
-        let path = self.project.path(source);
-        let what = format!(
-            "{} is mounted from {} on the node, which must exist and be allowed by `ekiden dev --volumes-allowed` or \
-             `volumes_allowed` in agent.toml. Consider putting code in the image and configuration files in secrets",
-            mount.target,
-            path.display()
-        );
-        self.flag_for_review(mount.at, "volumes", what);
-        let last = mount.target.rsplit('/').find(|it| !it.is_empty()).unwrap_or("root");
-        let volume = json!({ "path": mount.target, "from": path.display().to_string() });
-        self.add_volume(&name(last), volume, mount.read_only);
-    }
-
-    fn add_volume(&mut self, name: &str, mut volume: Value, read_only: bool) {
+    pub(super) fn add_volume(&mut self, name: &str, mut volume: Value, read_only: bool) {
         if read_only {
             volume["readOnly"] = true.into();
         }
@@ -164,7 +145,7 @@ impl AppBuilder<'_> {
         volumes[name] = volume;
     }
 
-    /// Converts Compose `secrets` or `configs` to cluster secrets mounted as files.
+    /// Converts Compose `secrets`, and `configs` that look confidential, to cluster secrets mounted as files.
     pub(super) fn files(&mut self, key: &Field) {
         for it in items(&key.node) {
             let source = it.get("source").unwrap_or(&it).as_written().unwrap_or_default().to_owned();
@@ -174,6 +155,9 @@ impl AppBuilder<'_> {
                 self.skip(&Field { name: key.name.clone(), at: it.at, node: it }, what);
                 continue;
             };
+            if key.name == "configs" && self.config_file(&it, &source, declared) {
+                continue;
+            }
             let of = |name| declared.get(name).and_then(Node::as_written);
             let value = match (of("file"), of("environment"), of("content")) {
                 (Some(file), ..) => SecretSource::File(self.project.path(file)),

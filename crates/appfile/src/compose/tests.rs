@@ -21,6 +21,7 @@ fn try_import(text: &str, files: Files<'_>, profiles: &[&str]) -> Result<Import,
         secret_names: &[],
         import_command: "ekiden secret import --from compose.yaml",
         var: &|name| (name == "HOME").then(|| "/home/anna".to_owned()),
+        read_tree: &|path| tree_at(path, files),
         read: &|path| {
             files.iter().find(|it| path.ends_with(it.0)).map(|it| it.1.into()).ok_or(ErrorKind::NotFound.into())
         },
@@ -28,22 +29,34 @@ fn try_import(text: &str, files: Files<'_>, profiles: &[&str]) -> Result<Import,
     import(text, &around)
 }
 
+/// Returns one of the files, or those in one of their directories.
+fn tree_at(path: &Path, files: Files<'_>) -> io::Result<crate::files::Tree> {
+    let mut tree = crate::files::Tree::new();
+    for (name, content) in files {
+        if let Ok(inside) = Path::new("/home/anna/shop").join(name).strip_prefix(path) {
+            tree.insert(String::new(), wire::v2::MountedFile::directory());
+            tree.insert(inside.display().to_string(), wire::v2::MountedFile::regular(content.as_bytes(), 0o644));
+        }
+    }
+    if tree.is_empty() { Err(ErrorKind::NotFound.into()) } else { Ok(tree) }
+}
+
 /// Imports a Compose file and asserts that the resulting app file is valid.
 #[track_caller]
-fn imported(text: &str, files: Files<'_>, profiles: &[&str]) -> Import {
+pub(super) fn imported(text: &str, files: Files<'_>, profiles: &[&str]) -> Import {
     let import = try_import(text, files, profiles).unwrap_or_else(|faults| panic!("{faults:#?}\n{text}"));
     assert_eq!(import.diagnostics, [], "{}", import.text);
     import
 }
 
 /// Returns one line for each key that was not imported as is.
-fn remark_lines(import: &Import) -> Vec<String> {
+pub(super) fn remark_lines(import: &Import) -> Vec<String> {
     let output = import.remarks.iter().filter(|it| it.outcome != KeyOutcome::Imported);
     output.map(|it| format!("{}:{} {:?} {}: {}", it.at.line, it.at.column, it.outcome, it.key, it.message)).collect()
 }
 
 /// Returns the app file's definitions as `ekiden deploy` reads them.
-fn apps(import: &Import) -> Vec<Value> {
+pub(super) fn apps(import: &Import) -> Vec<Value> {
     crate::read(&import.text, &Overrides::default()).0.iter().map(|it| it.definition.to_json()).collect()
 }
 

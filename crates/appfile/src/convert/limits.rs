@@ -33,8 +33,10 @@ pub(super) fn parse(text: &str, environment: Option<&str>) -> Result<Node, Diagn
 
 /// Returns whether a definition is small enough to shorten.
 pub(super) fn can_shorten(app: &Map<String, Value>) -> bool {
-    app.values().map(values).sum::<usize>() <= MAX_SHORTENED_VALUES
-        && serde_json::to_string(app).is_ok_and(|it| it.len() <= MAX_SHORTENED_BYTES)
+    // Shortening leaves the files out.
+    let fields = || app.iter().filter(|(name, _)| *name != crate::files::KEY).map(|(_, value)| value);
+    fields().map(values).sum::<usize>() <= MAX_SHORTENED_VALUES
+        && fields().map(|value| value.to_string().len()).sum::<usize>() <= MAX_SHORTENED_BYTES
 }
 
 fn entries(node: Option<&Node>) -> usize {

@@ -87,7 +87,7 @@ fn rejects_defaults_that_multiply_beyond_the_limit() {
 fn release_gets_its_images_and_the_overrides_of_the_environment() {
     let file = format!("{WEB}environments:\n  live: {{ project: live, apps: {{ web: {{ instances: 3 }} }} }}\n");
     let content =
-        ReleaseContent { file, images: [("web".to_owned(), "web:2".to_owned())].into(), notes: String::new() };
+        ReleaseContent { file, images: [("web".to_owned(), "web:2".to_owned())].into(), ..ReleaseContent::default() };
     let promote = |to: &str| release(&PromotionRequest { content: content.clone(), environment: to.to_owned() });
     let request = promote("live").request.unwrap();
     let app = &request["apps"][0];

@@ -3,7 +3,7 @@
 use super::Fields;
 use crate::settings;
 use serde_json::Value;
-use wire::settings::{AppSettings, Declaration, PortSettings, RouteSettings, SettingsTable};
+use wire::settings::{AppSettings, Declaration, PortSettings, RouteSettings, SettingValue as _, SettingsTable, Words};
 
 /// Returns the keys of an app that are settings or contain some.
 pub(super) fn top_level_keys() -> Vec<&'static str> {
@@ -45,6 +45,17 @@ pub(super) fn routes(app: &Fields) -> Option<Fields> {
     }
     let ingress = if routes.len() > 1 { Value::Array(routes) } else { routes.pop()? };
     shorter.insert("ingress".to_owned(), ingress);
+    drop_empty_labels(&mut shorter);
+    Some(shorter)
+}
+
+/// Moves the list of seeded volumes to their `seed` keys.
+pub(super) fn seeds(app: &Fields) -> Option<Fields> {
+    let mut shorter = app.clone();
+    let names = wire::settings::remove(&mut shorter, &AppSettings::DECLARED.seeded_volumes)?;
+    for name in Words::parse(names.as_str()?).ok()?.0 {
+        shorter.get_mut("volumes")?.get_mut(&name)?.as_object_mut()?.insert("seed".to_owned(), true.into());
+    }
     drop_empty_labels(&mut shorter);
     Some(shorter)
 }

@@ -138,6 +138,11 @@ fn app_edits(layer: &Value, below: &[&Value]) -> Vec<Edit> {
             edits.extend(publish(port).filter(|_| !is_inherited).map(|edit| edit.inside(&["ports", name])));
         }
     }
+    for (name, volume) in entries(&layer["volumes"]) {
+        if !volume["size"].is_null() && lookup(&all, &format!("/volumes/{name}/seed")).is_none() {
+            edits.push(Edit::new(&["seed"], json!(false)).inside(&["volumes", name]));
+        }
+    }
     match &layer["health"] {
         Value::Array(checks) => {
             for (n, check) in checks.iter().enumerate() {

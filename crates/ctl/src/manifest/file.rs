@@ -5,7 +5,7 @@
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use crate::manifest::service_templates;
+use crate::manifest::{mounted_files, service_templates};
 use crate::output::table::Tone;
 use crate::text::input;
 use appfile::{App, BuildSources, Declaration, Diagnostic, Node, Overrides, Templates};
@@ -34,6 +34,9 @@ pub(crate) struct AppFileOptions {
     /// The directory that is applied, if the file is part of one.
     #[arg(skip)]
     pub(crate) root: Option<std::path::PathBuf>,
+    /// Leaves each `source` in `files` as it is written, instead of reading it.
+    #[arg(skip)]
+    pub(crate) keeps_sources: bool,
 }
 
 /// How to treat fields that have no effect.
@@ -123,7 +126,10 @@ pub(crate) fn apps(session: &mut Session<'_>, file: &str, reading: &AppFileOptio
         session.path(file).parent().unwrap_or(Path::new("/")),
     )?;
     let (file, text) = read(session, file)?;
-    let (apps, faults) = appfile::read(&text, &reading.overrides(templates));
+    let (mut apps, mut faults) = appfile::read(&text, &reading.overrides(templates));
+    if !reading.keeps_sources {
+        faults.extend(appfile::files::resolve(&mut apps, &mut mounted_files::reader(session, &file)));
+    }
     let source = Source { file, text, content: Content::Apps(apps) };
     report_diagnostics(session, &source, faults, reading.care.lenient)?;
     for warning in source.apps().iter().flat_map(|it| &it.warnings) {

@@ -3,6 +3,7 @@
 mod build;
 mod down;
 mod extend;
+mod files;
 mod list;
 mod resume;
 mod show;

@@ -49,7 +49,8 @@ fields that have their default value.
 
 impl Convert {
     pub(crate) fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        let source = file::apps(session, &self.file, &self.reading)?;
+        let reading = AppFileOptions { keeps_sources: self.to == Form::Native, ..self.reading.clone() };
+        let source = file::apps(session, &self.file, &reading)?;
         if self.to == Form::Marathon {
             for (app, build) in source.apps().iter().filter_map(|it| Some((it, it.build.as_ref()?))) {
                 let warning = format!(

@@ -84,7 +84,7 @@ fn print(session: &mut Session<'_>, drift: &v3::Drift) -> Result<()> {
 
 fn describe(it: &DriftChange) -> String {
     match (&it.field, it.action.as_str()) {
-        (Some(field), _) => diff::lines(std::slice::from_ref(field)).concat(),
+        (Some(field), _) => diff::lines(std::slice::from_ref(field)).into_iter().next().unwrap_or_default(),
         (None, "changed") => "set to a new value".to_owned(),
         (None, "recreated") => "removed and created again".to_owned(),
         (None, action) => action.to_owned(),

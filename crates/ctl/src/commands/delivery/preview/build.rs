@@ -24,7 +24,7 @@ pub(super) struct PreviewBuild {
 }
 
 impl PreviewBuild {
-    /// Reads the default app file if it has builds. Any other file is ignored, even if it is invalid.
+    /// Reads the default app file if it has builds or files. Any other file is ignored, even if it is invalid.
     pub(super) fn source(&self, session: &mut Session<'_>) -> Result<Option<Source>> {
         let Some(name) = file::default_app_file(session).ok().filter(|_| !self.options.no_build) else {
             return Ok(None);
@@ -32,13 +32,13 @@ impl PreviewBuild {
         let Ok(text) = file::read_file(session, &name) else { return Ok(None) };
         let (apps, _) = appfile::read(&text, &Overrides { environment: self.env.clone(), ..Overrides::default() });
         let is_broken = apps.is_empty() && (text.contains("build:") || text.contains("\"build\":"));
-        if !is_broken && apps.iter().all(|it| it.build.is_none()) {
+        if !is_broken && apps.iter().all(|it| it.build.is_none() && it.definition.get(appfile::files::KEY).is_none()) {
             return Ok(None);
         }
         file::apps(session, &name, &AppFileOptions { env: self.env.clone(), ..AppFileOptions::default() }).map(Some)
     }
 
-    /// Builds the apps for which the request has no image, and adds them to it.
+    /// Builds the apps for which the request has no image, and adds them and those with changed files to it.
     pub(super) async fn run(
         &self,
         session: &mut Session<'_>,
@@ -46,6 +46,7 @@ impl PreviewBuild {
         path: &str,
         request: &mut EnvironmentRequest,
     ) -> Result<()> {
+        super::files::add_changed(session, source, self.env.as_deref(), path, request).await?;
         let base = request.base.clone().unwrap_or_default();
         let project = appfile::project_of(source.text(), self.env.as_deref()).map(|it| text::app_id(&it));
         let mut names = BTreeMap::new();
@@ -63,6 +64,11 @@ impl PreviewBuild {
             }
         }
         if names.is_empty() && request.apps.is_empty() && request.full.is_none() {
+            if source.apps().iter().all(|app| app.build.is_none()) {
+                let what =
+                    format!("the preview has no apps: no `files` in {} differ from those in {base}", source.file);
+                return Err(Error::new(Kind::Usage, what).hint("use `--set APP=IMAGE`, `--data` or `--full`"));
+            }
             let err = Error::new(Kind::NotFound, format!("{base} has none of the apps that {} builds", source.file));
             return Err(err.hint("check `--base`, or deploy the apps there first"));
         }
@@ -81,12 +87,12 @@ impl PreviewBuild {
 }
 
 /// Returns the names that an app of the file may have in the base, most specific first.
-fn names_in_base<'a>(id: &'a str, base: &str, project: Option<&str>) -> Vec<&'a str> {
+pub(super) fn names_in_base<'a>(id: &'a str, base: &str, project: Option<&str>) -> Vec<&'a str> {
     let inside = |group: &str| id.strip_prefix(group.trim_end_matches('/'))?.strip_prefix('/');
     inside(base).map_or_else(|| [inside(""), project.and_then(inside)].into_iter().flatten().collect(), |it| vec![it])
 }
 
-async fn first_existing(session: &Session<'_>, base: &str, names: &[&str]) -> Result<Option<String>> {
+pub(super) async fn first_existing(session: &Session<'_>, base: &str, names: &[&str]) -> Result<Option<String>> {
     for name in names {
         let request = Request::get(format!("/v2/apps{}/{name}", base.trim_end_matches('/')));
         if session.request_optional::<Value>(request).await?.is_some() {

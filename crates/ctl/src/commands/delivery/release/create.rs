@@ -6,11 +6,13 @@ use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
 use crate::manifest::file::{self, AppFileOptions};
-use appfile::promotion::{name_in, project};
+use crate::manifest::{mounted_files, service_templates};
+use appfile::promotion::{name_in, project, read_sources};
 use clap::Args;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::path::Path;
 use wire::v3::{AppSummary, Release, ReleaseContent, ReleaseList};
 
 /// The version of a project's first release.
@@ -60,6 +62,8 @@ impl Create {
         let text = source.text().to_owned();
         let project = project(&text, self.reading.env.as_deref());
         let images = images(session, &project, source.apps()).await?;
+        let templates = service_templates::load(session, session.path(&named).parent().unwrap_or(Path::new("/")))?;
+        let files = read_sources(&text, &templates, &mut mounted_files::reader(session, &named))?;
         let facts = session.provenance();
         let sha = facts.get("git").and_then(|it| it["sha"].as_str()).unwrap_or_default().to_owned();
         let mut taken = Vec::new();
@@ -74,7 +78,7 @@ impl Create {
             let commits = commits(session, last.map(sha_of).unwrap_or_default());
             let name = self.name(last.map(|it| it.name.as_str()), &commits, &taken)?;
             let notes = changelog::notes(&name, &commits);
-            let content = ReleaseContent { notes, file: text.clone(), images: images.clone() };
+            let content = ReleaseContent { notes, file: text.clone(), images: images.clone(), files: files.clone() };
             let mut body = Map::from_iter([("content".to_owned(), json!(content))]);
             body.extend(facts.clone());
             body.extend(committed_at(session).map(|it| ("committedAt".to_owned(), it.into())));

@@ -57,7 +57,9 @@ impl Promote {
                 body.insert(name.to_owned(), true.into());
             }
         }
-        let request = deploy::request(&body, deploy::random_key());
+        // An earlier server would otherwise deploy the apps without their files.
+        let has_files = apps.iter().any(|app| app.definition.get(appfile::files::KEY).is_some());
+        let request = deploy::request(&body, deploy::random_key()).with_flag("strict", has_files);
         let (response, _) = session.request::<Value>(request).await?;
         let ids: Vec<String> = apps.into_iter().map(|it| it.id).collect();
         change::finish_with_urls(session, env::accepted(&response), &self.wait, &ids).await

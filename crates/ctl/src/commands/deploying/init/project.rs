@@ -50,6 +50,7 @@ impl ComposeProject<'_> {
             secret_names: &self.options.secret_names,
             import_command: &self.import_command(),
             var: &|name| session.raw_var(name),
+            read_tree: &crate::manifest::mounted_files::read,
             read: &|path| File::open(path).and_then(input::read),
         };
         compose::import(&text, &around).map_err(|faults| Error::in_file(self.file, &text, &faults))
