@@ -220,6 +220,9 @@ impl TrackedInstance {
         let before = std::mem::replace(&mut self.assignment, assignment);
         // An assignment that removes an orphan does not name its volumes.
         self.assignment.reservation = self.assignment.reservation.or(before.reservation);
+        if self.assignment.shared.is_empty() {
+            self.assignment.shared = before.shared;
+        }
         // Secrets are sent only once, and a restart while disconnected needs them.
         if self.assignment.secrets.is_empty() && !self.assignment.stop {
             self.assignment.secrets = before.secrets;

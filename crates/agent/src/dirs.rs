@@ -21,6 +21,7 @@ mod files;
 mod restic;
 mod restores;
 mod seeds;
+mod shared;
 mod verifications;
 
 use agent_core::{VolumeDirAction, dir_name, volume_dir_action};
@@ -63,6 +64,9 @@ pub(crate) enum Error {
         /// The expected host path.
         path: PathBuf,
     },
+    /// A shared volume has only part of a snapshot.
+    #[error("the shared volume '{volume}' has not finished loading its snapshot; start the app that owns it first")]
+    Loading { volume: String },
 }
 
 /// The directories of the node's instances.

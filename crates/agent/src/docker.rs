@@ -33,6 +33,7 @@ mod registry;
 mod secret_references;
 mod seed;
 mod service_names;
+mod shared_volumes;
 mod spec;
 mod subnets;
 mod uploaded;
@@ -493,6 +494,7 @@ impl Docker {
             let made = made.await.unwrap_or(Ok(()));
             made.map_err(|it: crate::dirs::Error| local_rejection(it.to_string()))?;
         }
+        self.make_shared_volumes(assignment).await?;
         if let Network::Container { name, .. } = &run.network {
             self.ensure_network(name).await?;
         }

@@ -343,7 +343,7 @@ impl Expander<'_> {
         Some(port)
     }
 
-    /// Expands named volumes: persistent, host, driver and secret.
+    /// Expands named volumes: persistent, shared, host, driver and secret.
     fn volumes(&mut self) {
         let Some(volumes) = self.take("volumes") else { return };
         let Data::Map(fields) = &volumes.node.data else {
@@ -358,8 +358,11 @@ impl Expander<'_> {
     fn volume(&mut self, volume: &Field) -> Vec<Node> {
         let (name, at) = (Node::text(volume.at, volume.name.clone()), volume.at);
         let (mut path, mut size, mut from, mut driver, mut secret, mut mode) = (None, None, None, None, None, "RW");
+        let (mut owner, mut owners_name) = (None, None);
         for it in self.fields_of(volume, names::VOLUME) {
             match it.name.as_str() {
+                "app" => owner = self.text(&it),
+                "volume" => owners_name = self.text(&it),
                 "path" => path = self.text(&it),
                 "from" => from = self.text(&it),
                 "driver" => driver = self.text(&it),
@@ -377,9 +380,16 @@ impl Expander<'_> {
             return Vec::new();
         };
         let mode = Node::text(at, mode);
-        match (size, from, driver, secret) {
+        if owners_name.is_some() && owner.is_none() {
+            self.report(at, format!("`{}` has a `volume`, and so needs the `app` that owns it", volume.name));
+        }
+        match (size, from, driver, secret, owner) {
+            (None, None, None, None, Some(owner)) => {
+                let shared = Node::map(at, [("app", owner), ("name", owners_name.unwrap_or(name))]);
+                vec![Node::map(at, [("containerPath", path), ("mode", mode), ("shared", shared)])]
+            }
             // The name identifies the persistent directory, so the data survives a change of `path`.
-            (Some(size), None, None, None) => {
+            (Some(size), None, None, None, None) => {
                 let kept = Node::map(at, [("size", size)]);
                 let rw = Node::text(at, "RW");
                 vec![
@@ -387,22 +397,23 @@ impl Expander<'_> {
                     Node::map(at, [("containerPath", path), ("hostPath", name), ("mode", mode)]),
                 ]
             }
-            (None, Some(from), None, None) => {
+            (None, Some(from), None, None, None) => {
                 vec![Node::map(at, [("containerPath", path), ("hostPath", from), ("mode", mode)])]
             }
-            (None, None, None, Some(secret)) => {
+            (None, None, None, Some(secret), None) => {
                 vec![Node::map(at, [("containerPath", path), ("secret", secret)])]
             }
-            (None, None, Some(driver), None) => {
+            (None, None, Some(driver), None, None) => {
                 let options = Node::map(at, [("dvdi/driver", driver)]);
                 let external = [("provider", Node::text(at, "dvdi")), ("name", name), ("options", options)];
                 let external = Node::map(at, external);
                 vec![Node::map(at, [("containerPath", path), ("mode", mode), ("external", external)])]
             }
             _ => {
-                let what = format!("`{}` must have exactly one of `size`, `from`, `driver` and `secret`", volume.name);
-                let hint = "`size` creates a persistent volume, `from` mounts a host path, `driver` uses a Docker \
-                         volume plugin, and `secret` mounts one of the app's `secrets`";
+                let what =
+                    format!("`{}` must have exactly one of `size`, `app`, `from`, `driver` and `secret`", volume.name);
+                let hint = "`size` creates a persistent volume, `app` mounts that of another app, `from` mounts a \
+                         host path, `driver` uses a Docker volume plugin, and `secret` mounts one of the app's `secrets`";
                 self.faults.push(Diagnostic::new(at, what).hint(hint));
                 Vec::new()
             }

@@ -215,6 +215,8 @@ pub(super) const VOLUME: Table = Table::plain(
             "seed",
             "Whether a new persistent volume gets the image's files and owner at `path`. On by default in version 2.",
         ),
+        ("app", "Mounts the persistent volume of this other app in the same group, and runs on its node."),
+        ("volume", "With `app`: the volume's name in that app, if it differs."),
         ("from", "A host directory or file to mount."),
         ("driver", "The Docker volume plugin that provides the volume of this name."),
         ("secret", "One of the app's `secrets`, mounted as a file."),

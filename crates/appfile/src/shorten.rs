@@ -280,11 +280,13 @@ fn volumes(app: &Fields) -> Option<Fields> {
         let directory = listed.iter().find(|it| kept(it) && it["containerPath"].as_str() == host);
         let external = it["external"]["name"].as_str().or(it["secret"].as_str());
         let last = path.rsplit('/').find(|it| !it.is_empty()).unwrap_or("root");
-        let name = directory.and(host).or(external).unwrap_or(last).to_owned();
+        let shared = it["shared"]["name"].as_str();
+        let name = directory.and(host).or(external).or(shared).unwrap_or(last).to_owned();
         let mut volume = Fields::from_iter([("path".to_owned(), json!(path))]);
         match (directory, host) {
             (Some(directory), _) => drop(volume.insert("size".to_owned(), size(&directory["persistent"]["size"])?)),
             (None, Some(host)) => drop(volume.insert("from".to_owned(), json!(host))),
+            _ if shared.is_some() => drop(volume.insert("app".to_owned(), it["shared"]["app"].clone())),
             _ if it["secret"].is_string() => drop(volume.insert("secret".to_owned(), it["secret"].clone())),
             _ => drop(volume.insert("driver".to_owned(), it["external"]["options"]["dvdi/driver"].clone())),
         }
@@ -293,6 +295,9 @@ fn volumes(app: &Fields) -> Option<Fields> {
         }
         // Add a number to duplicate names.
         let name = if volumes.contains_key(&name) { format!("{name}-{}", volumes.len() + 1) } else { name };
+        if let Some(shared) = shared.filter(|shared| *shared != name) {
+            volume.insert("volume".to_owned(), json!(shared));
+        }
         volumes.insert(name, Value::Object(volume));
     }
     app.insert("volumes".to_owned(), Value::Object(volumes));

@@ -138,6 +138,27 @@ constraints: [[a, IS, b]]",
 }
 
 #[test]
+fn expands_shared_volumes() {
+    let volume =
+        |path, mode| json!({ "containerPath": path, "mode": mode, "shared": { "app": "cms", "name": "uploads" } });
+    check_app(
+        "volumes:
+  uploads: { path: /in, app: cms, readOnly: true }
+  again: { path: /out, app: cms, volume: uploads }",
+        &json!({ "container": { "volumes": [volume("/in", "RO"), volume("/out", "RW")] } }),
+    );
+    for (volume, expected) in [
+        ("{ path: /in, app: cms, size: 1GiB }", "exactly one of"),
+        ("{ path: /in, volume: a, size: 1GiB }", "needs the `app`"),
+        ("{ path: /in, app: /other/cms }", "an app in the same group"),
+        ("{ path: /in, app: ../cms }", "an app in the same group"),
+    ] {
+        let found = faults(&format!("apps:\n  web:\n    image: x\n    volumes: {{ a: {volume} }}\n"));
+        assert!(found.iter().any(|fault| fault.contains(expected)), "{volume}: {found:?}");
+    }
+}
+
+#[test]
 fn applies_defaults_project_and_environments() {
     let text = "
 project: pay

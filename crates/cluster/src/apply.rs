@@ -418,6 +418,7 @@ impl Applier<'_> {
 
     fn put_instance(&mut self, instance: Instance) -> Arc<Instance> {
         self.touch(&instance.app);
+        self.touch_owners(&instance);
         let instance = Arc::new(instance);
         let before = self.state.instances.insert(instance.id, Arc::clone(&instance));
         self.state.index_instance(before.as_deref(), Some(&instance));
@@ -538,6 +539,7 @@ impl Applier<'_> {
         if let Some(reservation) = instance.reservation {
             self.free_reservation(reservation, instance.id);
         }
+        self.release_shared_volumes(instance);
         self.event(Event::InstanceRemoved { instance: Arc::clone(instance) });
     }
 

@@ -618,6 +618,9 @@ pub struct OrphanToAdopt {
     pub ports: Vec<u16>,
     /// The reservation that holds its volumes, for resident apps.
     pub reservation: Option<InstanceId>,
+    /// The reservations of other apps that it mounts.
+    #[serde(default, skip_serializing_if = "model::is_default")]
+    pub shared: model::SharedReservations,
     /// The agent's observation of it.
     pub seen: Observation,
     /// What its last assignment said about its app.
@@ -633,7 +636,8 @@ impl Adoption {
             let Some(spec) = assignment.spec else { continue };
             let version = assignment.version.max(assignment.policy);
             let (ports, reservation, hints) = (assignment.ports, assignment.reservation, assignment.hints);
-            let orphan = OrphanToAdopt { node, ports, reservation, seen, hints };
+            let shared = assignment.shared.into_iter().map(|(owner, mount)| (owner, mount.reservation)).collect();
+            let orphan = OrphanToAdopt { node, ports, reservation, shared, seen, hints };
             let of_app = all.entry(assignment.app).or_default();
             match of_app.iter_mut().find(|it| it.spec.run == spec.run) {
                 Some(same) => {

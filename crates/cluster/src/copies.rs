@@ -68,6 +68,16 @@ pub fn copies(
             all.entry(place).or_default();
         }
     }
+    // A copy never mounts a volume of the base, so it needs a copy of the volume's owner.
+    let copied = originals().filter(|it| place(&it.id).is_some_and(|it| all.contains_key(&it)));
+    let mut owners: Vec<AppId> = copied.flat_map(|it| it.current.spec.volume_owners()).collect();
+    while let Some(owner) = owners.pop() {
+        let own = rebase_path(&PathId::from(&owner), base, path).and_then(|it| state.live_app(&it.as_app()));
+        if let Some(place) = place(&owner).filter(|it| own.is_none() && !all.contains_key(it)) {
+            all.insert(place, CopyOptions::default());
+            owners.extend(state.live_app(&owner).into_iter().flat_map(|it| it.current.spec.volume_owners()));
+        }
+    }
     // A copy never shares a backing service with the base. A service that the environment has keeps its settings.
     let is_requested = |it: &AppSpec| place(&it.id).is_some_and(|it| all.contains_key(&it));
     let users: Vec<&AppSpec> = originals().map(|it| &it.current.spec).filter(|it| is_requested(it)).collect();
@@ -318,7 +328,8 @@ impl Copier<'_> {
                     wrong.push(shared(&it.host_path));
                 }
                 Volume::External(it) => it.name = format!("{}-{}", it.name, suffix(self.path)),
-                Volume::Host(_) | Volume::Persistent(_) | Volume::Secret(_) => {}
+                // A shared volume names an app in the copy's own group.
+                Volume::Host(_) | Volume::Persistent(_) | Volume::Secret(_) | Volume::Shared(_) => {}
             }
         }
         if let Some(Pod { containers, volumes }) = &run.pod {

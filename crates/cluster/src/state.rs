@@ -24,6 +24,7 @@ pub mod routes;
 pub(crate) mod run_policies;
 pub mod secrets;
 pub(crate) mod services;
+pub mod shared_volumes;
 pub mod stored_images;
 mod tally;
 pub(crate) mod upgrade;
@@ -542,7 +543,7 @@ impl State {
 
     /// Returns the reservations on a node whose volumes must be deleted now.
     pub fn pending_volume_deletes<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = InstanceId> + 'a {
-        let pending_removal = |it: &&Arc<Reservation>| it.pending_removal && it.holder.is_none();
+        let pending_removal = |it: &&Arc<Reservation>| it.pending_removal && !self.is_mounted(it);
         node.reservations.iter().filter_map(|it| self.reservations.get(it)).filter(pending_removal).map(|it| it.id)
     }
 
@@ -582,7 +583,7 @@ impl State {
     pub fn must_move(&self, instance: &Instance) -> bool {
         let drains = !self.lookups.draining.is_empty() && self.lookups.draining.contains(&instance.node);
         let is_job = || self.apps.get(&instance.app).is_some_and(|it| it.is_job());
-        (drains || instance.moves) && instance.reservation.is_none() && !self.is_unreachable(instance) && !is_job()
+        (drains || instance.moves) && !instance.has_local_volume() && !self.is_unreachable(instance) && !is_job()
     }
 
     /// Returns the instances that are marked to move and not yet stopping.
@@ -671,7 +672,10 @@ impl State {
         };
         match instance.goal {
             Goal::Run => false,
-            Goal::Stop(StopReason::Lost) => !self.live_app(&instance.app).is_some_and(is_needed),
+            // The volume that it shares may have been replaced too.
+            Goal::Stop(StopReason::Lost) if instance.shared.is_empty() => {
+                !self.live_app(&instance.app).is_some_and(is_needed)
+            }
             Goal::Stop(_) => true,
         }
     }
@@ -702,6 +706,7 @@ impl State {
             leave_after: policy.map_or(1, |it| self.deregister_after_failures(it)),
             reservation: instance.reservation,
             has_data: instance.reservation.and_then(|it| self.reservations.get(&it)).is_some_and(|it| it.has_data),
+            shared: instance.shared.iter().map(|(owner, id)| (owner.clone(), self.shared_mount(*id))).collect(),
             replica: instance.reservation.filter(|_| !stop).and_then(|_| self.replica_start(instance)),
             hints: if stop { Arc::default() } else { Arc::new(self.adoption_hints(instance)) },
             policy: followed.map_or_else(Version::default, |it| it.configured),

@@ -4,10 +4,13 @@
 //! empty. The receiving agent records the files that it has copied, so a repeated pass copies only the changes.
 
 use crate::command::Rejected;
-use crate::scheduling::place::PlacementRules;
+use crate::scheduling::place::{Colocated, PlacementRules};
 use crate::state::State;
 use crate::state::replicas::successors;
-use model::{App, ClusterTime, MoveFailure, MovePhase, MoveStep, Node, NodeId, NodeStatus, Reservation, VolumeMove};
+use model::{
+    App, ClusterTime, InstanceId, MoveFailure, MovePhase, MoveStep, Node, NodeId, NodeStatus, Reservation, VolumeMove,
+};
+use std::collections::BTreeSet;
 
 /// The app is stopped once a pass takes no longer than this, since the last one takes about as long.
 const SHORT_PASS_MS: u64 = 2_000;
@@ -82,6 +85,9 @@ pub fn next_action(state: &State, app: &App, attempts: &Attempts, now: ClusterTi
     if is_final && source.holder.is_some() {
         return Some(Action::Wait("stopping the instance".to_owned()));
     }
+    if let Some(sharer) = state.sharing_instances(source).next().filter(|_| is_final) {
+        return Some(Action::Wait(format!("stopping {}, which shares the volume", sharer.app)));
+    }
     if let Some(reason) = reason_not_to_stop(state, app, source, to).filter(|_| !is_final) {
         return Some(Action::Wait(reason));
     }
@@ -103,6 +109,9 @@ fn reason_not_to_stop(state: &State, app: &App, source: &Reservation, to: &Node)
     if let NodeStatus::Degraded { reason } = &to.status {
         return Some(format!("waiting for node {}, which is degraded: {reason}", to.id()));
     }
+    if let Some(reason) = sharer_to_wait_for(state, source) {
+        return Some(reason);
+    }
     let user = state.volume_user(source)?;
     if app.is_job() {
         return Some("waiting for the job to finish".to_owned());
@@ -123,15 +132,32 @@ fn reason_not_to_stop(state: &State, app: &App, source: &Reservation, to: &Node)
     is_another_starting.then(|| "waiting for the app's other instances to be healthy".to_owned())
 }
 
-/// Returns the state without the instance of `source`, which must not count against its own constraints.
+/// Returns why an app that shares the volume should not be stopped now.
+fn sharer_to_wait_for(state: &State, source: &Reservation) -> Option<String> {
+    if let Some(sharer) = state.sharers_of(&source.app).find(|app| state.unsaved_orphans(&app.id).next().is_some()) {
+        return Some(format!("waiting for the orphans of {}, which may write to the volume", sharer.id));
+    }
+    state.sharing_instances(source).filter(|instance| instance.is_desired()).find_map(|instance| {
+        let sharer = state.app(&instance.app)?;
+        if sharer.is_job() {
+            return Some(format!("waiting for the job {} to finish", sharer.id));
+        }
+        let is_deploying = sharer.deployment.is_some() && sharer.is_instance_healthy(instance);
+        is_deploying.then(|| format!("waiting for the deployment of {}", sharer.id))
+    })
+}
+
+/// Returns the state without the instances that move with `source`, which must not count against their own constraints.
 fn without_user(state: &State, source: &Reservation) -> State {
-    state.without_instances(source.holder.into_iter())
+    let others = state.colocated_apps(&source.app).into_values().flat_map(|app| app.instances.iter().copied());
+    state.without_instances(others.chain(source.holder).collect::<BTreeSet<InstanceId>>().into_iter())
 }
 
 /// Returns why the instance of `source` could not run on a node that has its volume.
 fn obstacle(state: &State, app: &App, source: &Reservation, node: &Node, now: ClusterTime) -> Option<String> {
     let after = without_user(state, source);
-    PlacementRules::of(&after, after.app(&app.id)?, now).move_obstacle(node)
+    let own = PlacementRules::alone(&after, after.app(&app.id)?, now).move_obstacle(node);
+    own.or_else(|| Colocated::of(&after, &app.id, now).move_obstacle(after.node(node.id())?))
 }
 
 /// Returns the node to move a volume to: `wanted` if it can take the volume and its instance, or else the best one.
@@ -144,16 +170,20 @@ pub fn choose_target(
     state.check_movable(source)?;
     let (id, after) = (&source.app, without_user(state, source));
     let app = after.app(id).ok_or_else(|| Rejected::NoApp { app: id.clone() })?;
-    let rules = PlacementRules::of(&after, app, now);
+    let (rules, colocated) = (PlacementRules::alone(&after, app, now), Colocated::of(&after, id, now));
     let check = |node: &NodeId| {
         state.check_move_target(source, node)?;
-        match after.node(node).and_then(|node| rules.move_obstacle(node)) {
+        match after.node(node).and_then(|node| rules.move_obstacle(node).or_else(|| colocated.move_obstacle(node))) {
             Some(reason) => Err(Rejected::VolumeConflict(format!("node {node} cannot run {id}: {reason}"))),
             None => Ok(()),
         }
     };
     if let Some(node) = wanted {
         return check(node).map(|()| node.clone());
+    }
+    // An earlier move may have succeeded for only some of the volumes that belong together.
+    if let Some(volume) = state.colocated_volumes(id).into_iter().find(|volume| check(&volume.node).is_ok()) {
+        return Ok(volume.node.clone());
     }
     let others = || after.nodes().filter(|node| *node.id() != source.node);
     let suitable = || others().map(AsRef::as_ref).filter(|node| check(node.id()).is_ok());

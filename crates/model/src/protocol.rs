@@ -28,7 +28,7 @@ pub use docker_parameters::{
 pub use inventory::{AdoptionHints, Inventory, VolumeUse};
 pub use limits::{estimated_size, limit_diagnostics, limit_observation, limit_observations, limit_text};
 pub use marathon_ids::task_id;
-pub use messages::{Assignment, FromAgent, NODE_REMOVED, Observation, ObservedState, PROTOCOL, ToAgent};
+pub use messages::{Assignment, FromAgent, NODE_REMOVED, Observation, ObservedState, PROTOCOL, SharedMount, ToAgent};
 pub use pull::{PullRequest, PullResult, RequiredImage};
 pub use query::{
     AdoptableOrphan, AgentQuery, AppLogSource, DataQuery, DataResponse, DataState, ExecQuery, FromExec, ImageQuery,

@@ -110,6 +110,7 @@ pub fn assignment(instance: InstanceId, spec: AppSpec) -> Assignment {
         leave_after: 1,
         reservation: None,
         has_data: false,
+        shared: std::collections::BTreeMap::new(),
         replica: None,
         hints: Arc::default(),
         policy: Timestamp(1_000),

@@ -623,6 +623,7 @@ fn adoption() -> Command {
         node: NodeId::new("n1"),
         ports: vec![31_000],
         reservation: Some(instance(1)),
+        shared: model::SharedReservations::new(),
         seen,
         hints: Arc::default(),
     };

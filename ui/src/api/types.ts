@@ -157,7 +157,7 @@ export interface PortMapping {
   servicePort: number;
 }
 
-/** A host, persistent, external or secret volume (RAML `AppVolume`). */
+/** A host, persistent, shared, external or secret volume (RAML `AppVolume`). */
 export interface Volume {
   /** Mount path in the container. */
   containerPath: string;
@@ -171,6 +171,8 @@ export interface Volume {
   persistent?: PersistentVolume | null;
   /** A key of `secrets`, mounted as a file. */
   secret?: string;
+  /** A persistent volume of another app. Not part of Marathon. */
+  shared?: SharedVolume | null;
 }
 
 /** A volume from a Docker volume driver (RAML `DVDIExternalVolumeInfo`). */
@@ -193,6 +195,14 @@ export interface PersistentVolume {
   size: number;
   /** Always `root`. */
   type: string;
+}
+
+/** A persistent volume of another app. */
+export interface SharedVolume {
+  /** The name of the app in the same group that owns the volume. */
+  app: string;
+  /** The `containerPath` of the owner's persistent volume. */
+  name: string;
 }
 
 /** An environment variable's value (RAML `EnvVarValueOrSecret`). */

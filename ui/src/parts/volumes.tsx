@@ -67,7 +67,7 @@ export const VolumeTable = ({ of, showsApp }: { of: Volume[]; showsApp: boolean 
 export function AppVolumes({ id, app, hasData, children }: { id: string; app?: App; hasData?: boolean; children?: ComponentChildren }) {
   const { value, error } = useVolumes({ app: id });
   const persistent = (value?.volumes ?? []).filter((it) => it.app === id);
-  const mounts = (app?.container?.volumes ?? []).filter((it) => it.external || it.hostPath?.startsWith("/"));
+  const mounts = (app?.container?.volumes ?? []).filter((it) => it.external || it.shared || it.hostPath?.startsWith("/"));
   const isDeclared = app !== undefined && hasPersistentVolume(app);
   if (persistent.length === 0 && mounts.length === 0 && !isDeclared && !hasData) return null;
   return (
@@ -76,7 +76,7 @@ export function AppVolumes({ id, app, hasData, children }: { id: string; app?: A
         <dl class="kv">
           {mounts.map((it) => [
             <dt key={it.containerPath}><code>{it.containerPath}</code></dt>,
-            <dd key={`${it.containerPath}=`}>{it.external ? "External volume" : "Host path"} <code>{it.external?.name ?? it.hostPath}</code>{it.mode === "RO" && ", read-only"}</dd>,
+            <dd key={`${it.containerPath}=`}>{it.external ? "External volume" : it.shared ? `Volume of ${it.shared.app}` : "Host path"} <code>{it.external?.name ?? it.shared?.name ?? it.hostPath}</code>{it.mode === "RO" && ", read-only"}</dd>,
           ])}
         </dl>
       )}

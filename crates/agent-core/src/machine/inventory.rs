@@ -14,6 +14,15 @@ impl Agent {
             let (app, instances) = (known.assignment.app.clone(), known.assignment.hints.instances);
             self.volumes.insert(volume, VolumeUse { app, instance, instances });
         }
+        // A shared volume may have data although its owner has never run on it.
+        for (owner, mount) in &known.assignment.shared {
+            let is_owner =
+                |it: &TrackedInstance| it.assignment.reservation == Some(mount.reservation) && it.is_running();
+            if !self.instances.values().any(is_owner) {
+                let app = known.assignment.app.sibling(owner);
+                self.volumes.insert(mount.reservation, VolumeUse { app, instance, instances: Some(1) });
+            }
+        }
     }
 
     /// Returns whether the inventory is complete. A restored cluster takes an instance that it omits to be gone.

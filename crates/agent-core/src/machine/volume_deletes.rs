@@ -40,10 +40,10 @@ impl Agent {
     /// other instance, such as after a restore.
     pub(super) fn can_use_volumes(&mut self, instance: InstanceId, now: Timestamp) -> bool {
         let Some(known) = self.instances.get(&instance) else { return false };
-        let Some(reservation) = known.assignment.reservation else { return true };
-        if self.pending_deletes.contains_key(&reservation) {
+        if known.assignment.mounted_reservations().any(|mounted| self.pending_deletes.contains_key(&mounted)) {
             return false;
         }
+        let Some(reservation) = known.assignment.reservation else { return true };
         let writes = |it: &&TrackedInstance| {
             it.id() != instance && it.assignment.reservation == Some(reservation) && it.is_running()
         };
@@ -66,7 +66,7 @@ impl Agent {
             self.pending_deletes.iter_mut().filter(|it| !it.1.busy && it.1.retry_at <= now)
         {
             let has_it = |it: &TrackedInstance| {
-                it.assignment.reservation == Some(*reservation)
+                it.assignment.mounted_reservations().any(|mounted| mounted == *reservation)
                     && (it.busy.is_some() || it.container != Some(Container::Absent))
             };
             if self.instances.values().any(has_it) {

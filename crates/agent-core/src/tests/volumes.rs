@@ -68,6 +68,24 @@ fn does_not_destroy_volumes_in_use() {
 }
 
 #[test]
+fn does_not_destroy_a_volume_that_another_app_mounts() {
+    let mut desk = Harness::new(false);
+    let mount = model::protocol::SharedMount { reservation: reservation(), has_data: true };
+    let sharer = Assignment { shared: [("web".to_owned(), mount)].into(), ..assignment(1) };
+    desk.assign(vec![sharer]);
+    desk.done(1, OperationResult::Succeeded(running()));
+    desk.acknowledge();
+    assert_eq!(desk.request_destroy(false), []);
+    desk.assign(vec![stop(1)]);
+    desk.done(1, OperationResult::Succeeded(exited(143)));
+    desk.acknowledge();
+    assert_eq!(desk.advance(60_000), [], "an exited container still mounts it");
+    desk.done(1, OperationResult::Succeeded(Container::Absent));
+    desk.acknowledge();
+    assert_eq!(desk.advance(60_000), [destroy()]);
+}
+
+#[test]
 fn an_older_control_plane_destroys_nothing() {
     let mut desk = Harness::new(false);
     desk.assign(vec![assignment(1)]);

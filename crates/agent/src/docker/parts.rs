@@ -151,7 +151,8 @@ impl Docker {
 
     /// Returns the instances whose containers, running or not, mount a reservation's volumes.
     pub(crate) async fn with_reservation(&self, reservation: InstanceId) -> Result<Vec<String>, Error> {
-        let found = self.labelled(LABEL_RESERVATION, reservation).await?;
+        let mut found = self.labelled(LABEL_RESERVATION, reservation).await?;
+        found.extend(self.labelled(&super::spec::shared_label(reservation), reservation).await?);
         Ok(found.into_iter().filter_map(|it| it.labels?.remove(LABEL_INSTANCE)).collect())
     }
 

@@ -417,6 +417,12 @@ fn mounts(assignment: &Assignment, run: &RunSpec, place: &HostContext) -> Result
                 mounted.secret(secret_of(assignment, &it.secret)?.clone(), at, &inside);
                 continue;
             }
+            Volume::Shared(it) => {
+                let reservation = assignment.shared.get(&it.app).ok_or(SpecError::NoReservation)?.reservation;
+                let inside = mount_point(&it.container_path).ok_or_else(|| VolumeError::inside(&it.container_path))?;
+                mounted.bind(&place.dirs.volume(reservation, &it.name), &inside, it.mode == model::VolumeMode::Ro);
+                continue;
+            }
             Volume::External(it) => {
                 mounted.mounts.push(volumes::external(it, &place.volume_drivers)?);
                 continue;
@@ -470,7 +476,7 @@ pub(super) fn needs_sandbox(run: &RunSpec) -> bool {
 pub(super) fn persistent(run: &RunSpec) -> impl Iterator<Item = &str> {
     run.volumes.iter().filter_map(|it| match it {
         Volume::Persistent(it) => Some(it.container_path.as_str()),
-        Volume::Host(_) | Volume::External(_) | Volume::Secret(_) => None,
+        Volume::Host(_) | Volume::External(_) | Volume::Secret(_) | Volume::Shared(_) => None,
     })
 }
 
@@ -526,8 +532,14 @@ fn labels(assignment: &Assignment, place: &HostContext) -> HashMap<String, Strin
         ("MESOS_TASK_ID".to_owned(), task_id(&assignment.app, instance)),
     ]);
     labels.extend(assignment.reservation.map(|it| (LABEL_RESERVATION.to_owned(), it.to_string())));
+    labels.extend(assignment.shared.values().map(|it| (shared_label(it.reservation), it.reservation.to_string())));
     labels.extend(assignment.footprint().map(|it| (LABEL_FOOTPRINT.to_owned(), serde_json::json!(it).to_string())));
     labels
+}
+
+/// Returns the label of the containers that mount a reservation of another app. Its value is the reservation.
+pub(super) fn shared_label(reservation: model::InstanceId) -> String {
+    format!("ekiden.shared.{reservation}")
 }
 
 fn map_ports(body: &mut ContainerCreateBody, assignment: &Assignment, spec: &AppSpec) {

@@ -83,9 +83,12 @@ impl Applier<'_> {
         }
         let LaunchTarget { node, ports, reservation } = place;
         let Some(extra_bytes) = self.extra_disk_bytes(&app, &aim, &node, reservation) else { return false };
-        let is_restart = reservation.is_some() && reservation == app.volume_to_restart();
+        let Some(shared) = self.shared_launch(&app, &node) else { return false };
+        let is_restart = (reservation.is_some() && reservation == app.volume_to_restart())
+            || (aim.spec.is_sharer() && self.state.restart_node(&app) == Some(&node));
+        let disk_bytes = extra_bytes.saturating_add(shared.disk_bytes());
         let is_open = |node: &Node| node.is_schedulable() || (is_restart && node.status == NodeStatus::Ready);
-        let accepts = |node: &&Arc<Node>| is_open(node) && fits(node, &aim, &ports, extra_bytes, self.now());
+        let accepts = |node: &&Arc<Node>| is_open(node) && fits(node, &aim, &ports, disk_bytes, self.now());
         let Some(node) = self.state.nodes.get(&node).filter(accepts) else { return false };
         // Another leader may have launched the missing instances already.
         let counts = counts.entry(app.id.clone()).or_insert_with(|| self.counts(&app));
@@ -107,7 +110,8 @@ impl Applier<'_> {
                 }
             });
         }
-        self.allocate(&app_id, &aim, &node, Allocation { id, ports, reservation, extra_bytes }).is_some()
+        let shared = self.create_shared_volumes(shared, &node);
+        self.allocate(&app_id, &aim, &node, Allocation { id, ports, reservation, shared, extra_bytes }).is_some()
     }
 
     /// Creates an instance on a node and allocates its resources. Returns `None` if the node does not exist.
@@ -118,7 +122,7 @@ impl Applier<'_> {
         node_id: &NodeId,
         allocation: Allocation,
     ) -> Option<Arc<Instance>> {
-        let Allocation { id, ports, reservation, extra_bytes } = allocation;
+        let Allocation { id, ports, reservation, shared, extra_bytes } = allocation;
         let resources = aim.spec.run.resources;
         let node = Arc::make_mut(self.state.nodes.get_mut(node_id)?);
         let load_before = capacity::load(node);
@@ -186,6 +190,7 @@ impl Applier<'_> {
             trial: None,
             readiness: Readiness::default(),
             reservation,
+            shared,
             launched_at: self.time(),
             launched: self.now(),
             last_update_at: self.now(),
@@ -471,8 +476,11 @@ impl Applier<'_> {
                 self.revert(&deployment, targets, by, outcome);
                 self.pin_rolled_back(&deployment, undone, &reason);
             }
-            Some(Err(Rejected::ServiceInstances { app })) => {
-                let rollback_conflict = Some(model::RollbackConflict::ServiceInstances { app });
+            Some(Err(conflict @ (Rejected::ServiceInstances { .. } | Rejected::VolumeConflict(_)))) => {
+                let rollback_conflict = Some(match conflict {
+                    Rejected::ServiceInstances { app } => model::RollbackConflict::ServiceInstances { app },
+                    _ => model::RollbackConflict::SharedVolume,
+                });
                 let deployment = Deployment { rollback_conflict, ..Deployment::clone(&deployment) };
                 self.state.deployments.insert(id, Arc::new(deployment));
                 self.end_deployment(id, Outcome::Failed { reason, rolled_back_by: None });
@@ -514,6 +522,8 @@ pub(super) struct Allocation {
     pub(super) ports: Vec<u16>,
     /// The reservation to reuse. If `None`, a resident instance creates its own.
     pub(super) reservation: Option<InstanceId>,
+    /// The reservations of other apps that it mounts.
+    pub(super) shared: model::SharedReservations,
     /// Additional disk space for its volumes.
     pub(super) extra_bytes: u64,
 }

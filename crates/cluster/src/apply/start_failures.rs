@@ -29,9 +29,13 @@ impl Applier<'_> {
         });
         // The volume has no data yet, so it need not tie the app to this node. An instance that timed out may have run,
         // though.
-        let is_unused = |it: &InstanceId| self.state.reservations.get(it).is_some_and(|it| it.unused);
-        if let Some(place) = instance.reservation.filter(|it| cause != StartFailureCause::Time && is_unused(it)) {
-            self.mark_reservation_for_deletion(place);
+        let is_unused = |volume: &&Arc<Reservation>| {
+            let mut users = self.state.sharing_instances(volume).map(|sharer| sharer.id).chain(volume.holder);
+            cause != StartFailureCause::Time && volume.unused && users.all(|user| user == instance.id)
+        };
+        let mounted = instance.mounted_reservations().filter_map(|id| self.state.reservations.get(&id));
+        for volume in mounted.filter(is_unused).map(|volume| volume.id).collect::<Vec<InstanceId>>() {
+            self.mark_reservation_for_deletion(volume);
         }
     }
 
@@ -49,11 +53,11 @@ impl Applier<'_> {
 
     /// Marks an instance's volumes as possibly holding data.
     pub(super) fn mark_volume_used(&mut self, instance: &Instance) {
-        if let Some(place) = instance.reservation.and_then(|it| self.state.reservations.get(&it))
-            && place.unused
-        {
-            let used = Reservation { unused: false, ..Reservation::clone(place) };
-            self.state.reservations.insert(used.id, Arc::new(used));
+        for id in instance.mounted_reservations() {
+            if let Some(place) = self.state.reservations.get(&id).filter(|place| place.unused) {
+                let used = Reservation { unused: false, ..Reservation::clone(place) };
+                self.state.reservations.insert(id, Arc::new(used));
+            }
         }
     }
 
@@ -65,10 +69,12 @@ impl Applier<'_> {
             self.update_node_trust(&instance.node, |it| it.record_start(now));
         }
         self.mark_volume_used(instance);
-        if let Some(volume) = instance.reservation.and_then(|it| self.state.reservations.get_mut(&it))
-            && self.state.format_version >= MISSING_VOLUMES
-        {
-            Arc::make_mut(volume).has_data = true;
+        for id in instance.mounted_reservations() {
+            if let Some(volume) = self.state.reservations.get_mut(&id)
+                && self.state.format_version >= MISSING_VOLUMES
+            {
+                Arc::make_mut(volume).has_data = true;
+            }
         }
         let n_nodes = self.state.nodes.len();
         let Some(app) = self.state.apps.get(&instance.app).filter(|it| !it.avoided_nodes.0.is_empty()) else { return };

@@ -10,5 +10,7 @@ mod removed_copies;
 mod replica_volumes;
 mod replicas;
 mod resizing;
+mod sharers;
+mod sharing_rules;
 pub(crate) mod volume_restore;
 pub(crate) mod volumes;

@@ -156,7 +156,7 @@ fn what_is_missing(spec: &AppSpec) -> Option<&'static str> {
 fn is_shared(volume: &Volume) -> bool {
     match volume {
         Volume::Host(it) => it.host_path.starts_with('/'),
-        Volume::External(_) => true,
+        Volume::External(_) | Volume::Shared(_) => true,
         Volume::Persistent(_) | Volume::Secret(_) => false,
     }
 }
@@ -180,6 +180,7 @@ fn assignment(state: &State, app: &App, now: Timestamp) -> Assignment {
         leave_after: 1,
         reservation: Some(instance),
         has_data: false,
+        shared: BTreeMap::new(),
         replica: None,
         hints: Arc::default(),
         policy: app.current.configured,

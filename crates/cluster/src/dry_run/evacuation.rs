@@ -65,7 +65,7 @@ pub fn preview_drain(state: &State, node: &NodeId, now: ClusterTime) -> Result<D
     }
     let stays = left.into_iter().filter_map(|(id, n)| {
         let app = then.live_app(id)?;
-        let why = if app.target_version().unwrap_or(&app.current).spec.is_resident() {
+        let why = if app.target_version().unwrap_or(&app.current).spec.has_local_volume() {
             UnmovableReason::Volume
         } else if app.is_job() {
             UnmovableReason::Job

@@ -204,6 +204,15 @@ fn sentence(state: &State, app: &App, waiting: &Waiting, now: ClusterTime) -> St
         if holders.any(|holder| !holder.is_desired() && !state.is_unreachable(holder)) {
             return format!("{needs}; waiting for its previous instance to release its volume");
         }
+        let shared = state.owners_for(app).into_iter().flatten().find_map(|owner| owner.volume);
+        if let Some((volume, node)) = shared.and_then(|volume| Some((volume, state.node(&volume.node)?))) {
+            let rules = PlacementRules::of(state, app, now);
+            let detail = rules.rejection(node).map(|reason| rules.detail(node, reason)).unwrap_or_default();
+            let (owner, node) = (&volume.app, node.id());
+            return format!(
+                "{id}: {count} to launch; it shares the volume of {owner}, so it must run on {node}: {detail}"
+            );
+        }
         let why: Vec<_> = reasons.iter().filter(|it| it.1 > 0).map(|(reason, n, _)| reason.describe(*n)).collect();
         let example =
             nodes.iter().next_back().map(|(node, _, detail)| format!("; {node}: {detail}")).unwrap_or_default();

@@ -1,6 +1,7 @@
 //! Reasons not to launch a missing instance, although a node may have capacity for it.
 
 use crate::state::State;
+use crate::state::shared_volumes::SharerWait;
 use model::{App, AppId, MissingCause, MissingVolume, NodeId, NodeStatus, PathId};
 
 /// Why an app's launches wait.
@@ -16,6 +17,8 @@ pub enum LaunchHold {
     PreviousWriter,
     /// It starts after this app, which the same deployment step has not started yet.
     NotStarted(AppId),
+    /// It cannot mount the volume of another app yet.
+    SharedVolume(SharerWait),
 }
 
 impl LaunchHold {
@@ -34,6 +37,9 @@ impl LaunchHold {
         }
         if let Some(other) = awaited_start(state, app) {
             return Some(Self::NotStarted(other));
+        }
+        if let Err(wait) = state.owners_for(app) {
+            return Some(Self::SharedVolume(wait));
         }
         if !is_resident {
             return None;
@@ -61,6 +67,7 @@ impl LaunchHold {
         match self {
             Self::ClusterRestore | Self::NodeUnreported(_) => Some("cluster restore"),
             Self::Orphans(_) => Some("orphans"),
+            Self::SharedVolume(_) => Some("shared volume"),
             Self::PreviousWriter | Self::NotStarted(_) => None,
         }
     }
@@ -75,6 +82,7 @@ impl LaunchHold {
                 "containers that are newer than the cluster's backup run in its place; see `ekiden node orphan list`"
                     .to_owned()
             }
+            Self::SharedVolume(wait) => wait.to_string(),
             Self::PreviousWriter => "waiting for its previous instance to stop".to_owned(),
             Self::NotStarted(other) => format!("waiting for {other} to start"),
         }

@@ -4,6 +4,7 @@
 //! candidates in a heap by rank, and takes the best until all instances are placed. It visits only as many nodes as it
 //! needs, unless few nodes meet the app's requirements.
 
+mod colocation;
 mod filter;
 mod planned_capacity;
 mod rule;
@@ -15,6 +16,7 @@ use model::{App, ClusterTime, InstanceId, NodeId};
 use search::Search;
 use std::cmp::Reverse;
 
+pub(crate) use colocation::Colocated;
 pub use filter::PlacementFilter;
 pub use planned_capacity::PlannedCapacity;
 pub use rules::PlacementRules;
@@ -124,6 +126,7 @@ pub fn place(state: &State, room: &mut PlannedCapacity, app: &App, n: u32, now: 
     room.flush();
     let mut search = Search::new(room, &rules, n - placed.len());
     search.add_pulling_nodes(room, &rules);
+    search.add_restart_node(room, &rules);
     // Candidates whose group was not the smallest. They are retried after each placement.
     let mut parked = Vec::new();
     loop {
@@ -172,7 +175,10 @@ fn place_on_reservations(room: &mut PlannedCapacity, rules: &mut PlacementRules<
         for reservation in reservations {
             room.flush();
             let Some(node) = room.nodes.get(&id) else { break };
-            if placed.len() >= n || rules.lacks(node, &rules.needed_on_reservation).is_some() {
+            if placed.len() >= n
+                || rules.sharing_obstacle(node).is_some()
+                || rules.lacks(node, &rules.needed_on_reservation).is_some()
+            {
                 break;
             }
             let ports = rules.choose_ports(node);

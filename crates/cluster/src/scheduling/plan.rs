@@ -170,6 +170,7 @@ impl WorkQueue {
 
     /// Queues the work that these events cause. `state` is the state after them.
     pub fn on_events(&mut self, state: &State, events: &[Event]) {
+        self.add_colocated_apps(state, events);
         for event in events {
             if matches!(event, Event::InstanceChanged { .. } | Event::DeploymentSettled { .. }) {
                 self.due.append(&mut self.awaiting_start);
@@ -261,6 +262,26 @@ impl WorkQueue {
                 | Event::InstanceExec { .. } => {}
             }
         }
+    }
+
+    /// Queues the apps that may wait for a volume of an app in these events.
+    fn add_colocated_apps(&mut self, state: &State, events: &[Event]) {
+        let mut added: BTreeSet<&AppId> = BTreeSet::new();
+        for event in events {
+            let app = match event {
+                Event::InstanceLaunched { instance }
+                | Event::InstanceChanged { instance }
+                | Event::InstanceReady { instance }
+                | Event::HealthChanged { instance, .. } => &instance.app,
+                Event::BackoffReset { app } => app,
+                Event::AppPut { version, .. } => &version.spec.id,
+                _ => continue,
+            };
+            if !added.contains(app) {
+                added.extend(state.colocated_apps(app).into_keys());
+            }
+        }
+        self.due.extend(added.into_iter().cloned());
     }
 
     /// Whether there is something to plan at `now`.
@@ -459,10 +480,16 @@ pub fn plan(state: &State, agenda: &mut WorkQueue, now: ClusterTime) -> Plan {
     agenda.expire_volumes(state, now, &mut steps);
     let (mut has_placed, mut n_declined) = (false, 0);
     let (mut room, mut wards) = (PlannedCapacity::of(state), HealthTallies::default());
+    // The apps that must run where this plan creates a volume. The next plan knows that node.
+    let mut followers: BTreeSet<&AppId> = BTreeSet::new();
     while steps.has_capacity()
         && let Some(id) = agenda.next(now)
     {
         let Some(app) = state.app(&id) else { continue };
+        if followers.contains(&id) {
+            apps.push(id);
+            continue;
+        }
         let mut decision = rollout::decide(state, app, now);
         if let Some(hold) = &decision.hold {
             agenda.note_hold(id.clone(), hold);
@@ -538,6 +565,9 @@ pub fn plan(state: &State, agenda: &mut WorkQueue, now: ClusterTime) -> Plan {
             agenda.due.insert(id.clone());
         }
         has_placed |= !placed.is_empty();
+        if !placed.is_empty() && state.active_volumes(app).next().is_none() && state.colocated_volumes(&id).is_empty() {
+            followers.extend(state.colocated_apps(&id).into_keys());
+        }
         for Placement { node, ports, reservation } in placed {
             steps.push(Step::Launch { app: id.clone(), version, node, ports, reservation });
         }

@@ -145,6 +145,15 @@ impl State {
         outside.map_or(Ok(()), |path| forbidden(role, Some(path)))
     }
 
+    /// Rejects a caller whose token does not cover an app that a command affects indirectly.
+    pub(crate) fn check_scope(&self, principal: &Principal, app: &AppId) -> Result<(), Rejected> {
+        let Principal::User { token: Some(sum), .. } = principal else { return Ok(()) };
+        let Some(token) = self.token(*sum).filter(|token| !token.scope.covers(app.as_str())) else { return Ok(()) };
+        let (name, role, scope) = (token.name.clone(), token.role, token.scope.clone());
+        let denied = AccessDenied { name, role, scope, needs: Role::Deployer, path: Some(PathId::from(app)) };
+        Err(Rejected::Forbidden(Box::new(denied)))
+    }
+
     /// Returns the paths that a command changes, or the root for cluster-wide commands.
     fn touched_by(&self, command: &Command) -> Vec<PathId> {
         let app = |it: &AppId| vec![PathId::from(it)];

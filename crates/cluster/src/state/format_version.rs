@@ -193,6 +193,9 @@ pub(crate) const REPLICAS: u32 = 12;
 /// A deploy may take over from a failing deployment of the same apps.
 pub const TAKEOVERS: u32 = 12;
 
+/// An app can mount the persistent volume of another.
+const SHARED_VOLUMES: u32 = 12;
+
 impl Command {
     /// Returns the format version required to write this command. Version announcements are readable by every binary
     /// that has format versions.
@@ -326,6 +329,7 @@ fn required_for_app(spec: &AppSpec) -> u32 {
     let implied = match spec {
         _ if spec.run.unlimited_memory => UNLIMITED_MEMORY,
         _ if !spec.run.files.is_empty() => MOUNTED_FILES,
+        _ if spec.is_sharer() => SHARED_VOLUMES,
         _ if spec.release_command().is_some() && !has_job() => JOB_GATES,
         _ if settings.has_routes() => GATEWAYS,
         _ if !spec.run.named_services().is_empty() => ADDRESSES,

@@ -57,7 +57,7 @@ impl Kind {
             checks_version: instance.checks_version,
             lost: node.and_then(Node::lost_at),
             consul_unavailable: node.is_some_and(|it| it.consul_error.is_some()),
-            moves: instance.reservation.is_none() && (instance.moves || node.is_some_and(Node::drains)),
+            moves: !instance.has_local_volume() && (instance.moves || node.is_some_and(Node::drains)),
             marked_to_move: instance.moves,
             stage: match instance.condition {
                 Condition::Staging => Stage::Staging,

@@ -2,6 +2,7 @@
 
 use super::State;
 use crate::state::instance_index::{InstanceIndexes, Kind, KindInstances};
+use crate::state::shared_volumes::SharerIndex;
 use crate::work;
 use imbl::{OrdMap, OrdSet};
 use model::{
@@ -14,6 +15,8 @@ use std::sync::Arc;
 pub(crate) struct Lookups {
     /// Apps whose desired version has autoscaling settings.
     pub(crate) autoscaled: OrdSet<AppId>,
+    /// The apps that share each app's volumes.
+    pub(crate) sharers: SharerIndex,
     /// Lost nodes.
     pub(crate) lost: OrdSet<NodeId>,
     /// Nodes whose agents cannot update Consul.
@@ -45,6 +48,7 @@ impl Lookups {
         let autoscaled = state.apps.values().filter_map(|it| it.desired()).filter(|it| it.autoscale().is_some());
         Self {
             autoscaled: autoscaled.map(|it| it.id.clone()).collect(),
+            sharers: SharerIndex::of(state.apps.values().filter_map(|it| it.desired())),
             lost: state.nodes.values().filter(|it| it.is_lost()).map(|it| it.id().clone()).collect(),
             consul_unavailable: state
                 .nodes
@@ -65,6 +69,7 @@ impl Lookups {
 
     /// Indexes an added, changed or removed app definition.
     pub(crate) fn put_definition(&mut self, before: Option<&AppSpec>, after: Option<&AppSpec>) {
+        self.sharers.replace(before, after);
         if let Some(spec) = after.filter(|it| it.autoscale().is_some()) {
             self.autoscaled.insert(spec.id.clone());
         } else if let Some(spec) = before.filter(|_| !self.autoscaled.is_empty()) {

@@ -46,7 +46,9 @@ impl State {
 
     /// Returns the instance that may still write to a volume, if its node cannot confirm that it has stopped.
     pub fn unreachable_writer(&self, volume: &Reservation) -> Option<&Instance> {
-        let holder = self.instances.get(&volume.holder?).filter(|it| !it.has_ended())?;
-        (self.nodes.get(&volume.node)?.status != NodeStatus::Ready).then_some(holder)
+        let node = self.nodes.get(&volume.node).filter(|node| node.status != NodeStatus::Ready)?;
+        let instances = node.instances.iter().filter_map(|id| self.instances.get(id));
+        let is_user = |it: &Instance| volume.holder == Some(it.id) || it.shared.values().any(|id| *id == volume.id);
+        instances.map(AsRef::as_ref).find(|it| !it.has_ended() && is_user(it))
     }
 }

@@ -37,12 +37,15 @@ impl State {
         self.reservations.get(&volume).map_or(volume, |known| known.data_id())
     }
 
-    /// Whether the app runs an instance on this volume, or is about to launch one.
+    /// Whether the app or a sharer runs an instance on this volume, or is about to launch one.
     pub fn is_volume_needed(&self, volume: &Reservation) -> bool {
         let has_instances =
             |app: &Arc<App>| app.desired_count() > 0 && app.target_version().unwrap_or(&app.current).spec.is_resident();
         let Some(app) = self.live_app(&volume.app).filter(|_| volume.is_active()) else { return false };
-        has_instances(app) || self.volume_user(volume).is_some()
+        has_instances(app)
+            || self.volume_user(volume).is_some()
+            || self.sharers_of(&app.id).any(|sharer| sharer.desired_count() > 0)
+            || self.sharing_instances(volume).any(|instance| instance.is_desired())
     }
 
     /// The instance that holds a volume, unless it has ended or is stopping.

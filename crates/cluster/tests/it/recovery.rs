@@ -3,4 +3,5 @@
 mod hosts;
 mod lost_volumes;
 mod restores;
+mod shared_volumes;
 mod simulation;

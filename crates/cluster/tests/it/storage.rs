@@ -8,4 +8,6 @@ mod node_loss;
 mod replicas;
 pub(crate) mod residents;
 mod resizing;
+pub(crate) mod sharing;
+mod sharing_rules;
 pub(crate) mod volumes;

@@ -106,7 +106,7 @@ impl Volume {
             // A relative host path refers to one of the app's persistent volumes.
             Self::Host(it) => !it.host_path.starts_with('/'),
             Self::External(it) => !it.shared,
-            Self::Secret(_) => false,
+            Self::Secret(_) | Self::Shared(_) => false,
         }
     }
 }

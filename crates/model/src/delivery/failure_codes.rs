@@ -46,6 +46,8 @@ impl fmt::Display for FailureCode {
 pub enum RollbackConflict {
     /// The earlier version of a backing service has several instances.
     ServiceInstances { app: AppId },
+    /// The earlier versions do not allow a volume to be shared as it is now.
+    SharedVolume,
 }
 
 impl fmt::Display for RollbackConflict {
@@ -54,6 +56,7 @@ impl fmt::Display for RollbackConflict {
             Self::ServiceInstances { app } => {
                 write!(f, "service '{app}' would have more than one instance, each with its own data")
             }
+            Self::SharedVolume => f.write_str("an app could no longer mount the volume that it shares with another"),
         }
     }
 }

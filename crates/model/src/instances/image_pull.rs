@@ -119,6 +119,11 @@ impl NodeDescription {
         self.protocol_revision() >= 3
     }
 
+    /// Returns whether its agent can mount one app's volume in another app.
+    pub fn mounts_shared_volumes(&self) -> bool {
+        self.protocol_revision() >= 3
+    }
+
     fn protocol_revision(&self) -> u32 {
         self.versions.get(PROTOCOL_REVISION_KEY).and_then(|text| text.parse().ok()).unwrap_or(1)
     }

@@ -53,6 +53,9 @@ pub struct Instance {
     pub readiness: Readiness,
     /// Its volume reservation, for resident apps.
     pub reservation: Option<InstanceId>,
+    /// The reservations of other apps that it mounts.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub shared: crate::SharedReservations,
     /// When it was placed, in wall-clock time.
     pub launched_at: Timestamp,
     /// When it was placed, in cluster time.

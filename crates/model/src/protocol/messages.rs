@@ -46,6 +46,9 @@ pub struct Assignment {
     /// An instance has run on those volumes. If they are not on the node, the start fails instead of creating them.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub has_data: bool,
+    /// The reservations of other apps that it mounts, by [`crate::SharedVolume::app`].
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub shared: BTreeMap<String, SharedMount>,
     /// How it starts, if it is a replica of a service.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replica: Option<super::ReplicaStart>,
@@ -66,7 +69,20 @@ pub struct Assignment {
     pub secrets: Secrets,
 }
 
+/// Another app's reservation that an instance mounts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SharedMount {
+    pub reservation: InstanceId,
+    /// An instance has run on its volumes, so they must exist.
+    pub has_data: bool,
+}
+
 impl Assignment {
+    /// Returns the reservations that the instance mounts: its own and other apps'.
+    pub fn mounted_reservations(&self) -> impl Iterator<Item = InstanceId> {
+        self.reservation.into_iter().chain(self.shared.values().map(|mount| mount.reservation))
+    }
+
     /// Returns the resources and ports that the instance uses, or `None` for a stop, which has no spec.
     pub fn footprint(&self) -> Option<Footprint> {
         let run = &self.spec.as_ref()?.run;

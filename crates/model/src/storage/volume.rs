@@ -15,6 +15,8 @@ pub enum Volume {
     External(ExternalVolume),
     /// A secret, as a file.
     Secret(SecretVolume),
+    /// A persistent volume of another app.
+    Shared(crate::SharedVolume),
 }
 
 /// A bind mount of a directory on the node.
@@ -83,6 +85,7 @@ impl Volume {
             Self::Persistent(it) => &it.container_path,
             Self::External(it) => &it.container_path,
             Self::Secret(it) => &it.container_path,
+            Self::Shared(it) => &it.container_path,
         }
     }
 }

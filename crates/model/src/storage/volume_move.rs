@@ -1,7 +1,8 @@
 //! Moves: a volume is copied to another node while its app runs, and the app switches to the copy.
 
-use crate::{App, InstanceId, NodeId, Timestamp};
+use crate::{App, AppId, InstanceId, NodeId, Timestamp};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::fmt;
 
 /// The latest move of one of an app's volumes, running or finished.
@@ -25,6 +26,9 @@ pub struct VolumeMove {
     pub n_stops: u32,
     /// The move stopped an instance that has not been replaced yet. It may start again on a cordoned source node.
     pub owes_restart: bool,
+    /// The apps that share the source and that the move stopped. They too may start again on a cordoned source node.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub stopped_sharers: BTreeSet<AppId>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

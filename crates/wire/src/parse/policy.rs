@@ -27,7 +27,7 @@ pub(super) fn read(
     let seconds = |problems: &mut Problems, name| app.int(problems, name, 0, SECONDS_MAX).map(|it| it * 1000);
     let factor = app.number(problems, "backoffFactor", 1.0, 1000.0).unwrap_or(1.15);
     let is_resident = volumes.iter().any(|it| matches!(it, Volume::Persistent(_)));
-    let is_bound = is_resident || volumes.iter().any(|it| matches!(it, Volume::External(_)));
+    let is_bound = is_resident || volumes.iter().any(|it| matches!(it, Volume::External(_) | Volume::Shared(_)));
     let (labels, own_settings) = super::settings::read(problems, app);
     Policy {
         labels,

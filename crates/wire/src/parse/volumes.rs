@@ -1,13 +1,15 @@
-//! Parses container volumes: host, persistent, external (Docker driver) and secret.
+//! Parses container volumes: host, persistent, shared, external (Docker driver) and secret.
 
 use super::duplicates::Seen;
 use super::read::Object;
 use super::secrets::{DeclaredSecrets, reference};
 use super::{Problems, fetch};
-use model::{ExternalVolume, Fetch, HostVolume, PersistentVolume, SecretVolume, Volume, VolumeMode};
+use model::{
+    AppId, ExternalVolume, Fetch, HostVolume, PersistentVolume, SecretVolume, SharedVolume, Volume, VolumeMode,
+};
 use std::collections::BTreeMap;
 
-const KNOWN: &[&str] = &["containerPath", "hostPath", "mode", "persistent", "external", "secret"];
+const KNOWN: &[&str] = &["containerPath", "hostPath", "mode", "persistent", "external", "secret", "shared"];
 const KNOWN_PERSISTENT_FIELDS: &[&str] = &["type", "size", "maxSize", "profileName", "constraints"];
 const KNOWN_EXTERNAL_FIELDS: &[&str] = &["provider", "name", "options", "size", "shared"];
 /// One PiB: larger than any disk.
@@ -82,7 +84,7 @@ fn volume(
     secrets: &DeclaredSecrets,
 ) -> Option<Volume> {
     object.check_known(problems, KNOWN);
-    let kinds = ["persistent", "external", "secret", "hostPath"];
+    let kinds = ["persistent", "external", "secret", "shared", "hostPath"];
     let given: Vec<&str> = kinds.into_iter().filter(|it| object.get(it).is_some()).collect();
     if given.len() > 1 {
         problems.invalid(object.path(), format!("must be one kind of volume, but has {}", given.join(" and ")));
@@ -91,6 +93,7 @@ fn volume(
     match given.first() {
         Some(&"persistent") => persistent(problems, object),
         Some(&"external") => external(problems, object, mesos),
+        Some(&"shared") => shared(problems, object),
         Some(&"secret") => {
             let container_path = path(problems, object, "containerPath");
             if object.one_of(problems, "mode", &["RO", "RW"]) == Some("RW") {
@@ -150,6 +153,20 @@ fn persistent(problems: &mut Problems, object: &Object) -> Option<Volume> {
     }
     let size_mib = info.int(problems, "size", 1, MIB_MAX);
     Some(Volume::Persistent(PersistentVolume { container_path: container_path?, size_mib: size_mib?, mode }))
+}
+
+fn shared(problems: &mut Problems, object: &Object) -> Option<Volume> {
+    let container_path = absolute(problems, object, "containerPath");
+    let mode = mode(problems, object);
+    let info = object.object(problems, "shared")?;
+    info.check_known(problems, &["app", "name"]);
+    let name = path(problems, &info, "name");
+    let app = info.required_text(problems, "app")?;
+    if !AppId::parse(app).is_ok_and(|id| id.name_in_group() == app) {
+        problems.invalid(&info.at("app"), "must be the name of an app in the same group, such as 'web'");
+        return None;
+    }
+    Some(Volume::Shared(SharedVolume { container_path: container_path?, mode, app: app.to_owned(), name: name? }))
 }
 
 fn external(problems: &mut Problems, object: &Object, mesos: bool) -> Option<Volume> {

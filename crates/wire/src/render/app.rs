@@ -162,6 +162,7 @@ fn volume(volume: &Volume) -> v2::Volume {
             (None, Some(v2::PersistentVolume { size: it.size_mib, kind: "root".to_owned() }), None, it.mode)
         }
         Volume::External(it) => (None, None, Some(external(it)), it.mode),
+        Volume::Shared(it) => (None, None, None, it.mode),
         Volume::Secret(it) => return secret_volume(it),
     };
     v2::Volume {
@@ -171,12 +172,16 @@ fn volume(volume: &Volume) -> v2::Volume {
         mode: Some(if mode == VolumeMode::Ro { "RO" } else { "RW" }.to_owned()),
         persistent,
         secret: None,
+        shared: match volume {
+            Volume::Shared(it) => Some(v2::SharedVolume { app: it.app.clone(), name: it.name.clone() }),
+            _ => None,
+        },
     }
 }
 
 fn secret_volume(it: &SecretVolume) -> v2::Volume {
     let (container_path, secret) = (it.container_path.clone(), Some(it.secret.clone()));
-    v2::Volume { container_path, external: None, host_path: None, mode: None, persistent: None, secret }
+    v2::Volume { container_path, external: None, host_path: None, mode: None, persistent: None, secret, shared: None }
 }
 
 /// Renders environment variables. Secret values appear as references.

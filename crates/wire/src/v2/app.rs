@@ -207,7 +207,7 @@ pub struct PortMapping {
     pub service_port: u16,
 }
 
-/// A host, persistent, external or secret volume (RAML `AppVolume`).
+/// A host, persistent, shared, external or secret volume (RAML `AppVolume`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Volume {
@@ -228,6 +228,18 @@ pub struct Volume {
     /// A key of `secrets`, mounted as a file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
+    /// A persistent volume of another app. Not part of Marathon.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shared: Option<SharedVolume>,
+}
+
+/// A persistent volume of another app.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct SharedVolume {
+    /// The name of the app in the same group that owns the volume.
+    pub app: String,
+    /// The `containerPath` of the owner's persistent volume.
+    pub name: String,
 }
 
 /// A persistent directory on the node (RAML `PersistentVolumeInfo`).

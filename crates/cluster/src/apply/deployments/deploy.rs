@@ -95,6 +95,7 @@ impl Applier<'_> {
         self.check_paths(&targets)?;
         if !targets.is_adoption {
             self.check_backing_services(&targets)?;
+            self.check_shared_volumes(&targets)?;
             self.check_persistent_volumes(&targets)?;
             self.check_changed_secrets(&targets)?;
         }
@@ -140,6 +141,9 @@ impl Applier<'_> {
             inherited.target_versions.extend(self.target_versions_of(holder));
         }
         let steps = self.steps(&targets, &inherited.changes)?;
+        if !targets.is_adoption {
+            self.check_sharer_order(&targets, &steps)?;
+        }
         self.end_void_pins(&targets);
         self.postpone_suspension(&targets.apps.iter().map(|it| it.app().clone()).collect());
         self.record_copied_data(environments);

@@ -69,6 +69,7 @@ impl Applier<'_> {
         self.plan_jobs(&mut targets)?;
         self.check_paths(&targets)?;
         self.check_service_instances(&targets)?;
+        self.check_shared_volumes(&targets)?;
         self.check_external_volumes(&targets)?;
         self.check_duplicate_routes(&targets)?;
         Ok(targets)

@@ -192,7 +192,7 @@ impl Applier<'_> {
     }
 
     fn adopt_orphan(&mut self, id: &AppId, version: &AppVersion, orphan: OrphanToAdopt) {
-        let OrphanToAdopt { node, ports, reservation, seen, .. } = orphan;
+        let OrphanToAdopt { node, ports, reservation, shared, seen, .. } = orphan;
         let instance = seen.instance;
         // Nodes that share a Docker daemon all list the orphan.
         let listed: Vec<Arc<Node>> =
@@ -200,7 +200,8 @@ impl Applier<'_> {
         for it in listed {
             self.forget_orphan(it.id(), instance);
         }
-        let allocation = Allocation { id: instance, ports, reservation, extra_bytes: version.spec.volume_bytes() };
+        let allocation =
+            Allocation { id: instance, ports, reservation, shared, extra_bytes: version.spec.volume_bytes() };
         if self.state.apps.contains_key(id)
             && let Some(instance) = self.allocate(id, version, &node, allocation)
         {

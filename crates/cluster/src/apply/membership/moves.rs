@@ -27,7 +27,7 @@ impl MoveBlocker {
     pub fn of(state: &State, app: &App) -> Option<Self> {
         let lock = || state.locks_over(&PathId::from(&app.id)).next().map(Arc::clone);
         let has_spare = MigrationLimits::of(app, &app.current).launch_first;
-        if app.current.spec.is_resident() {
+        if app.current.spec.has_local_volume() {
             Some(Self::Volume)
         } else if let Some(deployment) = app.deployment {
             Some(Self::Deployment(deployment))

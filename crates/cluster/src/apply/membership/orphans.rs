@@ -96,6 +96,7 @@ impl State {
             leave_after: 1,
             reservation: None,
             has_data: false,
+            shared: std::collections::BTreeMap::new(),
             replica: None,
             hints: Arc::default(),
             policy: Timestamp::default(),

@@ -14,6 +14,9 @@ impl Applier<'_> {
         orphan: &OrphanToAdopt,
         unknown_since: u64,
     ) -> Option<&'static str> {
+        if !self.state.are_current_volumes(id, &orphan.shared) {
+            return Some("the app whose volume it shares does not have that volume; adopt or restore that app first");
+        }
         let volume = orphan.reservation?;
         let known = self.state.reservations.get(&volume);
         let is_taken = |known: &Arc<Reservation>| {

@@ -7,8 +7,8 @@ use crate::apply::Applier;
 use crate::state::State;
 use model::protocol::{Inventory, VolumeUse};
 use model::{
-    App, AppId, Condition, Import, ImportOutcome, InstanceId, MissingCause, NodeId, Reservation, RetentionReason,
-    TerminationKind,
+    App, AppId, Condition, Import, ImportOutcome, Instance, InstanceId, MissingCause, NodeId, Reservation,
+    RetentionReason, TerminationKind,
 };
 use std::sync::Arc;
 
@@ -62,7 +62,9 @@ impl Applier<'_> {
             let is_replaced = instances_then == Some(1)
                 && successor_of(self.state, volume.id).is_some()
                 && volume.holder.is_some_and(|holder| Some(holder) == self.state.last_used(volume.id));
-            if is_loading || (self.state.is_in_use(volume) && !is_replaced) {
+            let is_shared =
+                newest.is_none() && self.state.sharing_instances(volume).any(|it| self.state.has_container(it));
+            if is_loading || is_shared || (self.state.is_in_use(volume) && !is_replaced) {
                 continue;
             }
             if let Some(newer) = successor_of(self.state, volume.id) {
@@ -143,12 +145,15 @@ impl State {
 
     /// Returns whether a container, running or not, is known to have the volume.
     pub(crate) fn is_in_use(&self, volume: &Reservation) -> bool {
-        let Some(holder) = volume.holder.and_then(|it| self.instances.get(&it)) else { return false };
+        volume.holder.and_then(|it| self.instances.get(&it)).is_some_and(|holder| self.has_container(holder))
+    }
+
+    fn has_container(&self, instance: &Instance) -> bool {
         let has_vanished = matches!(
-            &holder.condition,
+            &instance.condition,
             Condition::Ended(end) if end.kind == TerminationKind::Vanished && end.exit_code.is_none()
         );
-        !has_vanished && !self.is_unreported(&volume.node)
+        !has_vanished && !self.is_unreported(&instance.node)
     }
 
     fn may_have_data(&self, volume: &Reservation) -> bool {

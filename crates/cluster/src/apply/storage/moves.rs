@@ -7,6 +7,7 @@ use model::{
     App, AppId, InstanceId, MoveFailure, MovePhase, MoveStep, NodeId, PathId, Reservation, RetentionReason, StopReason,
     VolumeMove, VolumeRole,
 };
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 fn conflict<T>(why: String) -> Result<T, Rejected> {
@@ -24,11 +25,28 @@ impl Applier<'_> {
         }
     }
 
+    /// Starts to move a volume, and the volumes that must be on the same node because an app mounts several of them.
     pub(crate) fn start_move(&mut self, volume: InstanceId, to: &NodeId) -> Result<(), Rejected> {
         let source = self.state.reservations.get(&volume).map(Arc::clone).ok_or(Rejected::NoVolume { volume })?;
+        self.start_copy(&source, to)?;
+        let others = self.state.colocated_volumes(&source.app).into_iter().filter(|other| other.node != *to);
+        for other in others.map(Arc::clone).collect::<Vec<Arc<Reservation>>>() {
+            if other.unused && !self.state.is_mounted(&other) {
+                self.mark_reservation_for_deletion(other.id);
+            } else if self.live_app(&other.app)?.running_move().is_none_or(|current| current.to != *to) {
+                self.state.check_scope(&self.principal, &other.app)?;
+                self.start_copy(&other, to)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn start_copy(&mut self, source: &Reservation, to: &NodeId) -> Result<(), Rejected> {
+        let volume = source.id;
         self.check_lock(&PathId::from(&source.app))?;
-        self.state.check_movable(&source)?;
-        self.state.check_move_target(&source, to)?;
+        self.state.check_movable(source)?;
+        self.state.check_move_target(source, to)?;
+        let previous = self.live_app(&source.app)?.volume_move.filter(|previous| previous.source == volume);
 
         let ordinal = self.next_ordinal();
         let target = InstanceId::derive(self.state.cluster, self.state.index, ordinal);
@@ -43,7 +61,7 @@ impl Applier<'_> {
             has_data: true,
             role: VolumeRole::Incoming,
             first_id: Some(source.data_id()),
-            ..Reservation::clone(&source)
+            ..source.clone()
         });
         self.reserve_disk(target, source.disk_bytes);
         let volume_move = VolumeMove {
@@ -55,7 +73,8 @@ impl Applier<'_> {
             phase: MovePhase::Copying,
             generation: self.state.index,
             n_stops: 0,
-            owes_restart: self.live_app(&source.app)?.volume_to_restart() == Some(volume),
+            owes_restart: previous.as_ref().is_some_and(|previous| previous.owes_restart),
+            stopped_sharers: previous.map(|previous| previous.stopped_sharers.clone()).unwrap_or_default(),
         };
         self.put_move(&source.app, volume_move);
         Ok(())
@@ -66,7 +85,7 @@ impl Applier<'_> {
         if self.live_app(id)?.running_move().is_none() {
             return conflict(format!("no volume of {id} is being moved"));
         }
-        self.abort_move(id, MovePhase::Cancelled);
+        self.abort_moves_with(id, &MovePhase::Cancelled);
         Ok(())
     }
 
@@ -83,12 +102,15 @@ impl Applier<'_> {
                 if let Some(instance) = user {
                     self.stop(&instance, StopReason::Drained);
                 }
-                let stopped = VolumeMove { n_stops: current.n_stops + 1, owes_restart, ..current };
+                let mut stopped = VolumeMove { n_stops: current.n_stops + 1, owes_restart, ..current };
+                stopped.stopped_sharers.extend(self.stop_sharers(&source, StopReason::Drained));
                 self.enter_phase(id, stopped, MovePhase::Finishing);
             }
             (MoveStep::Resume, MovePhase::Finishing) => self.enter_phase(id, current, MovePhase::Copying),
-            (MoveStep::Switch, MovePhase::Finishing) if source.holder.is_none() => self.switch(&source, current),
-            (MoveStep::Fail(failure), _) => self.abort_move(id, MovePhase::Failed(failure)),
+            (MoveStep::Switch, MovePhase::Finishing) if !self.state.is_mounted(&source) => {
+                self.switch(&source, current)
+            }
+            (MoveStep::Fail(failure), _) => self.abort_moves_with(id, &MovePhase::Failed(failure)),
             _ => return Err(Rejected::NoChange),
         }
         Ok(())
@@ -102,7 +124,11 @@ impl Applier<'_> {
         });
         self.set_volume_role(target, source.role.clone());
         self.move_primary(&source.app, source.id, target);
-        self.enter_phase(&source.app, VolumeMove { owes_restart: false, ..current }, MovePhase::Succeeded);
+        self.enter_phase(
+            &source.app,
+            VolumeMove { owes_restart: false, stopped_sharers: BTreeSet::new(), ..current },
+            MovePhase::Succeeded,
+        );
     }
 
     /// Adapts the app's move to what this entry did to its source.
@@ -110,13 +136,38 @@ impl Applier<'_> {
         let Some(latest) = self.state.apps.get(id).and_then(|app| app.volume_move.clone()) else { return };
         let source = self.state.reservations.get(&latest.source).filter(|source| source.is_attached());
         let user = source.and_then(|source| self.state.volume_user(source));
+        let is_shared = || source.is_some_and(|source| self.state.sharing_instances(source).any(|it| it.is_desired()));
         if latest.is_running() && source.is_none_or(|source| source.app != *id) {
             self.abort_move(id, MovePhase::Failed(MoveFailure::SourceReplaced));
-        } else if latest.phase == MovePhase::Finishing && user.is_some() {
+        } else if latest.phase == MovePhase::Finishing && (user.is_some() || is_shared()) {
             // An adopted container may have written since the last copy began.
             self.enter_phase(id, VolumeMove::clone(&latest), MovePhase::Copying);
         } else if latest.owes_restart && user.is_some_and(|instance| instance.is_running()) {
             self.put_move(id, VolumeMove { owes_restart: false, ..VolumeMove::clone(&latest) });
+        }
+        self.forget_restarted_sharers(id);
+    }
+
+    /// Ends the permission to start on a cordoned node for the sharers that run again.
+    fn forget_restarted_sharers(&mut self, id: &AppId) {
+        let latest = self.state.apps.get(id).and_then(|app| app.volume_move.as_deref());
+        let Some(latest) = latest.filter(|latest| !latest.stopped_sharers.is_empty()) else { return };
+        let is_down = |sharer: &Arc<App>| {
+            let running = self.state.instances_of(sharer).filter(|it| it.is_desired() && it.is_running());
+            running.count() < sharer.desired_count() as usize
+        };
+        let mut next = latest.clone();
+        next.stopped_sharers.retain(|sharer| self.state.live_app(sharer).is_some_and(is_down));
+        if next != *latest {
+            self.put_move(id, next);
+        }
+    }
+
+    /// Ends the app's move and those that accompany it, which would otherwise leave the volumes on different nodes.
+    fn abort_moves_with(&mut self, id: &AppId, phase: &MovePhase) {
+        let others = self.state.colocated_apps(id).into_keys().cloned();
+        for app in others.chain([id.clone()]).collect::<BTreeSet<AppId>>() {
+            self.abort_move(&app, phase.clone());
         }
     }
 

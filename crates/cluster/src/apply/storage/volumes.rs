@@ -61,6 +61,7 @@ impl Applier<'_> {
             self.update_move(&app);
             self.resize_volumes(&app);
         }
+        self.stop_sharers_of_retired_volumes();
     }
 
     /// Makes [`Self::update_volumes`] visit every app with a volume.
@@ -126,7 +127,7 @@ impl Applier<'_> {
         self.stop_volume_user(&volume);
         self.reserve_disk(id, 0);
         let retention_ms = self.state.volume_retention_ms();
-        let is_empty = volume.unused && volume.holder.is_none();
+        let is_empty = volume.unused && !self.state.is_mounted(&volume);
         if (retention_ms == 0 || is_empty) && reason.expires() {
             self.mark_reservation_for_deletion(id);
             return;
@@ -188,6 +189,12 @@ impl Applier<'_> {
             Self::check_no_move(live)?;
         }
         if self.state.is_volume_needed(&volume) {
+            if let Some(sharer) = self.state.sharers_of(app).find(|sharer| sharer.desired_count() > 0) {
+                return Err(Rejected::VolumeConflict(format!(
+                    "volume {id} of {app} is in use by {}; stop the apps that share it first, or run `ekiden data clear {app}`",
+                    sharer.id
+                )));
+            }
             return Err(Rejected::VolumeConflict(format!(
                 "volume {id} is in use by {app}; stop or remove the app first, or run `ekiden data clear {app}`"
             )));

@@ -78,7 +78,7 @@ impl Postponed {
             if rollout::missing(state, app, now) > 0 {
                 return Some(Self::Waiting(app.id.clone()));
             }
-            let kinds = state.kinds(&app.id).filter(|(_, _, one)| one.is_desired() && one.reservation.is_none());
+            let kinds = state.kinds(&app.id).filter(|(_, _, one)| one.is_desired() && !one.has_local_volume());
             let leaving = kinds.filter(|(_, _, one)| state.must_move(one) || state.is_unreachable(one));
             let mut nodes = leaving.flat_map(|(_, members, _)| members.per_node().keys());
             nodes.find(|it| !state.node(it).is_some_and(|it| is_marked(it))).cloned().map(Self::Moving)
@@ -125,7 +125,7 @@ impl Blocker {
             Some(Self::HostPath(app.id.clone(), path.to_owned()))
         } else if state.locks_over(&PathId::from(&app.id)).next().is_some() {
             Some(Self::Locked(app.id.clone()))
-        } else if MigrationLimits::of(app, version).min_healthy == 0 && !version.spec.is_resident() {
+        } else if MigrationLimits::of(app, version).min_healthy == 0 && !version.spec.has_local_volume() {
             Some(Self::Downtime(app.id.clone()))
         } else {
             None

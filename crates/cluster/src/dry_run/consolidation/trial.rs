@@ -52,6 +52,10 @@ impl Trial {
         let volumes = nodes.iter().filter_map(|id| self.state.node(id)).flat_map(|node| &node.reservations);
         for volume in volumes.filter_map(|id| self.state.reservation(*id)).filter(|volume| volume.is_attached()) {
             apps.entry(volume.app.clone()).or_default();
+            for sharer in self.state.sharers_of(&volume.app) {
+                apps.entry(sharer.id.clone()).or_default();
+                dry_run.track(sharer.id.clone());
+            }
             move_volume(&mut dry_run, volume).map_err(|_| Blocker::Volume(volume.app.clone()))?;
         }
         let hit_limit = dry_run.run(PLANS_MAX);
@@ -112,16 +116,21 @@ impl Trial {
 
 /// Moves a volume and its instance to the node that the leader would choose.
 fn move_volume(dry_run: &mut DryRun, volume: &Reservation) -> Result<(), Rejected> {
-    let to = volume_moves::choose_target(&dry_run.state, volume, None, dry_run.now())?;
     dry_run.track(volume.app.clone());
-    let mut change = VolumeChange::Move { volume: volume.id, to };
-    for step in [MoveStep::Stop, MoveStep::Switch] {
-        let generation = dry_run.submit(Principal::Leader, Command::ChangeVolumes { change })?.index;
+    let running = |dry_run: &DryRun| dry_run.state.app(&volume.app)?.running_move().map(|current| current.generation);
+    // The move of a volume that must be on the same node has started this one too.
+    if running(dry_run).is_none() || dry_run.state.colocated_apps(&volume.app).is_empty() {
+        let to = volume_moves::choose_target(&dry_run.state, volume, None, dry_run.now())?;
+        let change = VolumeChange::Move { volume: volume.id, to };
+        dry_run.submit(Principal::Leader, Command::ChangeVolumes { change })?;
         dry_run.run(PLANS_MAX);
-        change = VolumeChange::StepMove { app: volume.app.clone(), generation, step };
     }
-    dry_run.submit(Principal::Leader, Command::ChangeVolumes { change })?;
-    dry_run.run(PLANS_MAX);
+    for step in [MoveStep::Stop, MoveStep::Switch] {
+        let generation = running(dry_run).ok_or(Rejected::NoChange)?;
+        let change = VolumeChange::StepMove { app: volume.app.clone(), generation, step };
+        dry_run.submit(Principal::Leader, Command::ChangeVolumes { change })?;
+        dry_run.run(PLANS_MAX);
+    }
     Ok(())
 }
 
@@ -136,7 +145,7 @@ fn set_cordon(dry_run: &mut DryRun, node: &NodeId, drains: Option<bool>) {
 fn movable(state: &State, nodes: &[NodeId]) -> BTreeMap<AppId, u32> {
     let mut counts = BTreeMap::new();
     for instance in nodes.iter().filter_map(|it| state.node(it)).flat_map(|it| state.instances_on(it)) {
-        if instance.is_desired() && instance.reservation.is_none() {
+        if instance.is_desired() && !instance.has_local_volume() {
             *counts.entry(instance.app.clone()).or_default() += 1;
         }
     }

@@ -94,6 +94,9 @@ impl PlacementRules<'_> {
                 filters.push(PlacementFilter::Volume);
             }
         }
+        if self.sharing_obstacle(node).is_some() && !filters.contains(&PlacementFilter::Volume) {
+            filters.push(PlacementFilter::Volume);
+        }
         let denied = self.required_grants.iter().filter(|it| !node.description.grants.allows(it));
         filters.extend(denied.map(|it| PlacementFilter::Parameter(it.to_string())));
         if self.name_in_use.contains(node.id()) {

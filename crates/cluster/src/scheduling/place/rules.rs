@@ -1,6 +1,7 @@
 //! Filters and ranks nodes for an app's instances.
 
 use super::Reason;
+use super::colocation::Restriction;
 use super::rule::Rule;
 use crate::scheduling::rollout;
 use crate::state::State;
@@ -37,7 +38,11 @@ pub struct PlacementRules<'a> {
     replica_nodes: Option<BTreeSet<&'a NodeId>>,
     pub(super) needed_on_reservation: Resources,
     /// The node on which a move has stopped an instance that must start again, even if the node is cordoned.
-    restart_node: Option<&'a NodeId>,
+    pub(super) restart_node: Option<&'a NodeId>,
+    /// The nodes to which shared volumes restrict the app.
+    restriction: Option<Restriction>,
+    /// Whether the app mounts another app's volume.
+    pub(super) is_sharer: bool,
     /// For resident apps: how many new reservations may be created.
     pub(super) n_new_reservations: Option<usize>,
     pub(super) fixed_ports: Vec<(u16, Protocol)>,
@@ -80,10 +85,23 @@ pub(super) struct Rank {
 
 impl<'a> PlacementRules<'a> {
     /// Builds the rules for placing an instance of the app's desired version.
+    pub fn of(state: &'a State, app: &'a App, now: ClusterTime) -> Self {
+        let mut rules = Self::alone(state, app, now);
+        // The launch creates the volumes that their owners do not have yet.
+        for owner in state.owners_for(app).into_iter().flatten().filter(|owner| owner.volume.is_none()) {
+            for needed in [&mut rules.needed, &mut rules.needed_on_reservation] {
+                needed.disk_bytes = needed.disk_bytes.saturating_add(owner.app.current.spec.volume_bytes());
+            }
+        }
+        rules.restriction = Restriction::of(state, app, &rules, now);
+        rules
+    }
+
+    /// Builds the app's own rules, without regard to the apps with which it shares volumes.
     ///
     /// Only instances of that version that are not lost count, so an instance never blocks its own replacement.
     /// Stopping instances count only toward UNIQUE and MAX_PER, while they still run.
-    pub fn of(state: &'a State, app: &'a App, now: ClusterTime) -> Self {
+    pub(crate) fn alone(state: &'a State, app: &'a App, now: ClusterTime) -> Self {
         let aim = app.target_version().unwrap_or(&app.current);
         let spec = &aim.spec;
         let patterns = aim.patterns.of(spec.policy.constraints.iter().map(Constraint::pattern));
@@ -116,7 +134,9 @@ impl<'a> PlacementRules<'a> {
             held_reservations: held.map(|volume| &volume.node).collect(),
             replica_nodes: spec.is_replicated().then(|| state.replica_nodes(app).collect()),
             needed_on_reservation: spec.run.resources,
-            restart_node: app.volume_to_restart().and_then(|id| state.reservation(id)).map(|volume| &volume.node),
+            restart_node: state.restart_node(app),
+            restriction: None,
+            is_sharer: spec.is_sharer(),
             n_new_reservations: resident.then(|| state.n_new_volumes(app, n_volumes)),
             n_dynamic_ports: host_ports.len() - fixed_ports.len(),
             fixed_ports,
@@ -159,7 +179,9 @@ impl<'a> PlacementRules<'a> {
 
     /// Returns the first reason why a node rejects another instance, if any.
     pub fn rejection(&self, node: &Node) -> Option<Reason> {
-        if self.free_reservations.contains_key(node.id()) {
+        if self.sharing_obstacle(node).is_some() {
+            Some(Reason::NoCorrespondingReservationFound)
+        } else if self.free_reservations.contains_key(node.id()) {
             self.lacks(node, &self.needed_on_reservation)
         } else if !self.has_role(node) {
             Some(Reason::UnfulfilledRole)
@@ -182,6 +204,13 @@ impl<'a> PlacementRules<'a> {
             && self.lacks(node, &self.needed).is_none()
     }
 
+    /// Returns why shared volumes keep the app from a node.
+    pub(super) fn sharing_obstacle(&self, node: &Node) -> Option<&str> {
+        let is_too_old = self.is_sharer && !node.description.mounts_shared_volumes();
+        let excluded = self.restriction.as_ref().and_then(|restriction| restriction.obstacle(node));
+        excluded.or_else(|| is_too_old.then_some("its agent is too old to mount shared volumes"))
+    }
+
     /// Returns why a node cannot get a new replica of a replicated service.
     fn replica_obstacle(&self, node: &Node) -> Option<&'static str> {
         if self.replica_nodes.as_ref()?.contains(node.id()) || self.placed.contains_key(node.id()) {
@@ -192,7 +221,9 @@ impl<'a> PlacementRules<'a> {
 
     /// Returns why a node could not run an instance whose volume is moved to it.
     pub(crate) fn move_obstacle(&self, node: &Node) -> Option<String> {
-        let reason = if !self.has_role(node) {
+        let reason = if self.sharing_obstacle(node).is_some() {
+            Reason::NoCorrespondingReservationFound
+        } else if !self.has_role(node) {
             Reason::UnfulfilledRole
         } else if !self.constraints.iter().all(|rule| rule.is_satisfied_by(node)) {
             Reason::UnfulfilledConstraint
@@ -300,6 +331,7 @@ impl<'a> PlacementRules<'a> {
                     .or_else(|| self.replica_obstacle(node).map(str::to_owned))
                     .unwrap_or_default()
             }
+            Reason::NoCorrespondingReservationFound if let Some(why) = self.sharing_obstacle(node) => why.to_owned(),
             Reason::NoCorrespondingReservationFound if self.held_reservations.contains(node.id()) => {
                 "another instance still holds the app's volume on this node".to_owned()
             }

@@ -76,6 +76,14 @@ impl Search {
         }
     }
 
+    /// Adds the cordoned node on which a move has stopped a sharer. A search by load visits only schedulable nodes.
+    pub(super) fn add_restart_node(&mut self, room: &PlannedCapacity, rules: &PlacementRules<'_>) {
+        let node = rules.restart_node.filter(|_| rules.is_sharer).and_then(|id| room.nodes.get(id));
+        if let Some(node) = node.filter(|node| !node.is_schedulable()) {
+            self.heap.push(Reverse((rules.rank(node), node.id().clone())));
+        }
+    }
+
     /// Visits each source that may contain a better candidate than those found.
     pub(super) fn open(&mut self, room: &PlannedCapacity, rules: &PlacementRules<'_>) {
         while let Some(Reverse((best, _))) = self.unopened.peek()

@@ -1,5 +1,6 @@
 //! A cluster with real agents, whose containers and volumes are in memory. Every operation completes immediately.
 
+use crate::storage::sharing::current_node;
 use crate::support::{Cluster, id, node};
 use agent_core::{
     Agent, Container, ContainerOrigin, Exit, Input, ListedContainer, ListedState, OperationResult, Output,
@@ -56,6 +57,8 @@ pub(super) struct World {
     /// The gateways' routing table.
     pub(super) table: Table,
     pub(super) bug: Option<Bug>,
+    /// The agents register as able to mount shared volumes. They do not pull images, so no app may be updated.
+    pub(super) shares_volumes: bool,
     /// The agents' monotonic clock.
     clock: Timestamp,
     n_restores: u64,
@@ -67,7 +70,16 @@ impl World {
         let mut cluster = Cluster::with_nodes(0);
         cluster.submit(Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
         let (hosts, snapshots, table) = Default::default();
-        let mut world = Self { cluster, hosts, snapshots, table, bug: None, clock: Timestamp(1), n_restores: 0 };
+        let mut world = Self {
+            cluster,
+            hosts,
+            snapshots,
+            table,
+            bug: None,
+            shares_volumes: false,
+            clock: Timestamp(1),
+            n_restores: 0,
+        };
         (0..n_hosts).for_each(|_| world.add_host());
         world.run(1);
         world
@@ -228,7 +240,8 @@ impl World {
         }
         let complete = self.hosts[n].sent.is_none();
         if complete {
-            let _ = self.cluster.register(name.as_str(), &[]);
+            let node = if self.shares_volumes { current_node(name.as_str()) } else { node(name.as_str(), &[]) };
+            let _ = self.cluster.submit(Command::Register { node });
             self.hosts[n].sent = Some(BTreeSet::new());
             self.feed(n, Input::Restored { gaps: self.cluster.state.gaps().to_vec() });
             self.feed(n, Input::Connected { cluster: self.cluster.state.cluster() });
@@ -367,6 +380,9 @@ impl Host {
             let name = assignment.spec.as_ref().and_then(|it| it.policy.settings.data_snapshot.text());
             let rows = snapshots.iter().find(|it| Some(&*it.0.id().to_string()) == name).map(|it| it.1.clone());
             self.disk.insert(volume, rows.unwrap_or_default());
+        }
+        for mount in assignment.shared.values() {
+            self.disk.entry(mount.reservation).or_default();
         }
         let container = TestContainer { app: assignment.app.clone(), volume: assignment.reservation, is_running: true };
         self.containers.insert(assignment.instance, container);

@@ -64,7 +64,7 @@ impl Move {
             session.note(&format!("`ekiden volume move {}` follows the progress", short(&volume.id)));
             return change::done(session, "started");
         }
-        follow(session, started, self.timeout).await?;
+        follow_together(session, started, &all, self.timeout).await?;
         change::done(session, "succeeded")
     }
 }
@@ -77,8 +77,13 @@ pub(crate) async fn evacuate(session: &mut Session<'_>, node: &str) -> Result<()
     volumes.sort_by_key(|volume| volume.moving_to.is_none());
     let mut failure = None;
     for volume in volumes {
+        let before = super::fetch(session, "/").await?.volumes;
+        // It may have moved together with an earlier one.
+        let Some(volume) = before.iter().find(|current| current.id == volume.id && is_movable(current)) else {
+            continue;
+        };
         let result = match start(session, volume, None).await {
-            Ok(started) => follow(session, started, None).await,
+            Ok(started) => follow_together(session, started, &before, None).await,
             Err(error) if error.kind == Kind::Locked => Err(Error::new(Kind::CannotPlace, error.message)),
             Err(error) => return Err(error),
         };
@@ -132,6 +137,29 @@ async fn start(session: &mut Session<'_>, volume: &StoredVolume, to: Option<&str
         started.to
     ));
     Ok(started)
+}
+
+/// Follows a move and those that it started for the other volumes of its sharers. `before` lists the volumes before it.
+async fn follow_together(
+    session: &mut Session<'_>,
+    started: VolumeMove,
+    before: &[StoredVolume],
+    timeout: Option<Duration>,
+) -> Result<()> {
+    let is_companion = |volume: &&StoredVolume| {
+        let was_at_rest = before.iter().any(|old| old.id == volume.id && old.moving_to.is_none());
+        was_at_rest && volume.id != started.source && volume.moving_to.as_ref() == Some(&started.to)
+    };
+    let (volumes, mut moves) = (super::fetch(session, "/").await?.volumes, Vec::new());
+    for volume in volumes.iter().filter(is_companion) {
+        // An app becomes healthy only when all of its volumes have arrived.
+        let companion = start(session, volume, None).await?;
+        moves.push(poll(session, companion, timeout).await?);
+    }
+    for current in std::iter::once(started).chain(moves) {
+        follow(session, current, timeout).await?;
+    }
+    Ok(())
 }
 
 /// Waits until the move has ended and the app is healthy again.

@@ -19,7 +19,8 @@ pub(super) fn copy(app: &Value, id: &str, image: &str) -> Result<Map<String, Val
     let mut copy = app.clone();
     for volume in list(&mut copy, "/container/volumes") {
         let host = volume["hostPath"].as_str().filter(|it| it.starts_with('/') && volume["mode"] != "RO");
-        if let Some(shared) = host.or(volume["external"]["name"].as_str()) {
+        let of_owner = volume["shared"]["name"].as_str().filter(|_| volume["mode"] != "RO");
+        if let Some(shared) = host.or(of_owner).or(volume["external"]["name"].as_str()) {
             return Err(format!("it writes to '{shared}', and a copy would write there too"));
         }
     }
@@ -115,6 +116,7 @@ mod tests {
         for (app, expect) in [
             (with(json!({ "hostPath": "/srv", "mode": "RW" })), Some("it writes to '/srv'")),
             (with(json!({ "external": { "name": "pay-db" }, "mode": "RW" })), Some("it writes to 'pay-db'")),
+            (with(json!({ "shared": { "name": "uploads" }, "mode": "RW" })), Some("it writes to 'uploads'")),
             (with(json!({ "hostPath": "/srv", "mode": "RO" })), None),
             (json!({ "labels": { "EKIDEN_JOB": "true" } }), Some("it is a job")),
         ] {
