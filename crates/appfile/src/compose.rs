@@ -9,6 +9,7 @@
 //! | `service` | converts each key, with `build`, `process`, `privileges`, `network`, `ports`, `routes`, `health`, `mounts` and `deploy` |
 //! | `relations`, `mentions`, `one_shot` | find out which services wait for or call each other, and which are jobs |
 //! | `data_directories`, `project_files` | convert bind mounts and configs |
+//! | `volumes_from`, `named_volumes` | decide which app owns each volume, and which apps share it |
 //! | `log` | records the outcome for each key |
 //! | `write` | writes the app file, with comments where the user must decide |
 //!
@@ -27,6 +28,7 @@ mod interpolate;
 mod log;
 mod mentions;
 mod mounts;
+mod named_volumes;
 mod network;
 mod one_shot;
 mod ports;
@@ -39,6 +41,7 @@ mod scalar;
 mod secrets;
 mod service;
 mod variables;
+mod volumes_from;
 mod words;
 mod write;
 mod yaml;
@@ -162,6 +165,7 @@ pub fn import(text: &str, context: &ImportContext<'_>) -> Result<Import, Vec<Dia
     let profiles = context.profiles.iter().map(String::as_str).chain(from_variable.split(',').map(str::trim)).collect();
     wanted.retain(|it| is_enabled(it, &profiles, &mut log, &mut left));
     data_directories::rewrite(&mut wanted, root.get("volumes"), context, &mut log);
+    volumes_from::resolve(&mut wanted, &mut log);
     let mentions = mentions::Mentions::of(&wanted);
     let mut guessed_jobs = one_shot::guessed(&wanted, &mentions);
     guessed_jobs.retain(|service, _| jobs.insert(service.clone()));
@@ -171,7 +175,6 @@ pub fn import(text: &str, context: &ImportContext<'_>) -> Result<Import, Vec<Dia
         context,
         annotations: &annotations,
         declared: ["volumes", "secrets", "configs"].map(|kind| (kind, forms::index(root.get(kind)))).into(),
-        volume_users: mounts::volume_users(&wanted),
         services: wanted.iter().map(|it| it.0.name.as_str()).collect(),
         jobs,
         guessed_jobs,
@@ -182,14 +185,16 @@ pub fn import(text: &str, context: &ImportContext<'_>) -> Result<Import, Vec<Dia
         budget: &budget,
         secrets: RefCell::default(),
     };
-    let mut apps = Vec::new();
+    let (mut apps, mut mounts) = (Vec::new(), Vec::new());
     for (service, node) in &wanted {
-        let AppBuilder { fields, comments, .. } = AppBuilder::read(service, node, &project, &mut log);
+        let AppBuilder { fields, comments, named_mounts, .. } = AppBuilder::read(service, node, &project, &mut log);
         if !log.faults.is_empty() {
             return Err(log.faults);
         }
         apps.push(ImportedApp { name: forms::name(&service.name), fields, comments });
+        mounts.push(named_mounts);
     }
+    named_volumes::share(&mut apps, &mounts, &mut log);
     let secrets = project.secrets.take().into_list();
     let import_command = (!secrets.is_empty()).then_some(context.import_command);
     let text = write::write(context.file, &project.name, &apps, import_command, &left);
@@ -291,23 +296,7 @@ fn check_top_level(root: &Node, log: &mut ImportLog) {
             }
             "volumes" => {
                 log.imported(key);
-                for it in inside().flat_map(|it| it.node.fields().unwrap_or_default()) {
-                    match it.name.as_str() {
-                        "driver" => log.imported(it),
-                        "driver_opts" => {
-                            log.blocked(
-                                it.at,
-                                "volumes have no driver options; mount the storage on the nodes and use a bind mount",
-                            );
-                        }
-                        _ => {
-                            log.differs(
-                                it.at,
-                                "the volume starts empty; copy the data from the existing Docker volume",
-                            );
-                        }
-                    }
-                }
+                named_volumes::check_declarations(&key.node, log);
             }
             _ => log.skipped(key.at, "not a Compose key"),
         }

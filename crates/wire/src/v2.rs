@@ -22,7 +22,8 @@ mod task;
 pub use app::{
     App, AppEmbeds, AppInfo, AppList, AppSingle, AppStar, Artifact, Container, DeploymentRef, DockerContainer,
     DockerParameter, EnvValue, ExternalVolume, Network, PersistentVolume, PortDefinition, PortMapping, PullConfig,
-    Residency, ResourceLimits, SecretSource, SharedVolume, UnreachableStrategy, UpgradeStrategy, VersionInfo, VersionList, Volume,
+    Residency, ResourceLimits, SecretSource, SharedVolume, UnreachableStrategy, UpgradeStrategy, VersionInfo,
+    VersionList, Volume,
 };
 pub use deployment::{
     Deployment, DeploymentAction, DeploymentActionInfo, DeploymentPlan, DeploymentResult, DeploymentStep, EmptyGroup,

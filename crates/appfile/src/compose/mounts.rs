@@ -1,12 +1,11 @@
 //! Converts mounts: volumes, bind mounts, and Compose secrets and configs.
 
-use super::forms::{is_true, items, list, name, normalize_path};
+use super::forms::{is_true, items, normalize_path};
 use super::secrets::SecretSource;
 use super::service::AppBuilder;
 use super::variables::Definitions;
 use crate::{Field, Node, Position};
 use serde_json::{Map, Value, json};
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// A mount in short or long syntax.
@@ -32,7 +31,7 @@ impl AppBuilder<'_> {
         for (mount, it) in mounts.into_entries() {
             match (mount.kind.as_str(), &mount.source) {
                 ("volume", Some(source)) => {
-                    self.volume(&mount, source);
+                    self.named_volume(&mount, source);
                     self.keep_empty_if_nocopy(&mount, &it);
                 }
                 ("volume", None) => {
@@ -64,7 +63,11 @@ impl AppBuilder<'_> {
                             match it.name.as_str() {
                                 "create_host_path" | "nocopy" => {}
                                 "labels" | "recursive" => self.log.differs(it.at, "the option is dropped"),
-                                _ => self.skip(it, "a volume is always mounted whole, and only for its own container"),
+                                "subpath" => self.block(
+                                    it,
+                                    "a volume is always mounted whole; use a separate volume for the subdirectory",
+                                ),
+                                _ => self.skip(it, "a volume is always mounted whole, with default options"),
                             }
                         }
                     }
@@ -101,40 +104,8 @@ impl AppBuilder<'_> {
         Some(Mount { at, kind: kind.to_owned(), source: Some(first.to_owned()), target: target.to_owned(), read_only })
     }
 
-    /// Converts a named volume to a persistent or driver volume.
-    fn volume(&mut self, mount: &Mount, source: &str) {
-        let declared = self.project.declared["volumes"].get(source);
-        let driver = declared.and_then(|it| it.get("driver")).and_then(Node::as_written).filter(|it| *it != "local");
-        let mut volume = json!({ "path": mount.target });
-        if let Some(driver) = driver {
-            volume["driver"] = driver.into();
-        } else {
-            volume["size"] = "1GiB".into();
-            let others = self.other_volume_users(source);
-            let what = if others.is_empty() {
-                format!("`{source}` is created on one node, which reserves its size; the app is then tied to that node")
-            } else {
-                format!(
-                    "`{source}` is now private to this app, but was shared with {}; to share it, replace `size` with \
-                     a Docker volume plugin in `driver`",
-                    others.join(", ")
-                )
-            };
-            self.flag_for_review(mount.at, "volumes", what);
-        }
-        self.add_volume(&name(source), volume, mount.read_only);
-    }
-
-    /// Returns the first few other services that mount a volume.
-    fn other_volume_users(&self, source: &str) -> Vec<String> {
-        const SHOWN: usize = 5;
-        let Some(users) = self.project.volume_users.get(source) else { return Vec::new() };
-        let others = users.iter().filter(|it| **it != self.service).take(SHOWN).map(|it| format!("`{it}`"));
-        let more = users.len().saturating_sub(SHOWN + 1);
-        others.chain((more > 0).then(|| format!("{more} more"))).collect()
-    }
-
-    pub(super) fn add_volume(&mut self, name: &str, mut volume: Value, read_only: bool) {
+    /// Adds a volume to the app, and returns its key.
+    pub(super) fn add_volume(&mut self, name: &str, mut volume: Value, read_only: bool) -> String {
         if read_only {
             volume["readOnly"] = true.into();
         }
@@ -142,7 +113,8 @@ impl AppBuilder<'_> {
         // Add a number to duplicate names.
         let n = volumes.as_object().map_or(0, Map::len);
         let name = if volumes.get(name).is_some() { format!("{name}-{}", n + 1) } else { name.to_owned() };
-        volumes[name] = volume;
+        volumes[&name] = volume;
+        name
     }
 
     /// Converts Compose `secrets`, and `configs` that look confidential, to cluster secrets mounted as files.
@@ -180,18 +152,4 @@ impl AppBuilder<'_> {
             self.add_volume(&secret, json!({ "path": path, "secret": secret }), false);
         }
     }
-}
-
-/// Returns the services that mount each named volume.
-pub(super) fn volume_users<'a>(services: &[(&'a Field, Node)]) -> BTreeMap<String, BTreeSet<&'a str>> {
-    let mut users: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
-    for (service, node) in services {
-        for mount in node.get("volumes").map(list).unwrap_or_default() {
-            if let Some(source) = mount.get("source").unwrap_or(mount).as_written().and_then(|it| it.split(':').next())
-            {
-                users.entry(source.to_owned()).or_default().insert(&service.name);
-            }
-        }
-    }
-    users
 }

@@ -34,8 +34,6 @@ pub(super) struct Project<'a> {
     pub(super) annotations: &'a Annotations,
     /// The top-level `volumes`, `secrets` and `configs`, by kind and name.
     pub(super) declared: BTreeMap<&'a str, BTreeMap<&'a str, &'a Node>>,
-    /// The services that mount each named volume.
-    pub(super) volume_users: BTreeMap<String, BTreeSet<&'a str>>,
     /// The services that become apps.
     pub(super) services: BTreeSet<&'a str>,
     /// The services that run once and exit.
@@ -67,6 +65,8 @@ pub(super) struct AppBuilder<'a> {
     pub(super) project: &'a Project<'a>,
     pub(super) log: &'a mut ImportLog,
     pub(super) fields: Map<String, Value>,
+    /// Its mounts of named volumes.
+    pub(super) named_mounts: Vec<super::named_volumes::NamedMount>,
     /// Docker parameters.
     pub(super) parameters: Vec<(&'static str, String)>,
     /// Comments for the app file, by the field that they precede. An empty name means the app itself.
@@ -87,7 +87,7 @@ const OPTIONS: [(&str, &str); 6] = [
 const IGNORED_KEYS: [&str; 5] = ["attach", "develop", "extends", "profiles", "version"];
 
 /// Unsupported keys without which a service cannot work, with an alternative for each.
-const BLOCKING_KEYS: [(&str, &str); 9] = [
+const BLOCKING_KEYS: [(&str, &str); 8] = [
     ("cgroup", "each container has its own cgroup"),
     ("device_cgroup_rules", "list the individual devices instead"),
     ("external_links", "use the app's full name, such as `db.shop.ekiden.internal`"),
@@ -96,7 +96,6 @@ const BLOCKING_KEYS: [(&str, &str); 9] = [
     ("post_start", "run it as part of the command, before the main program"),
     ("provider", "Docker does not run this service; run it separately and pass its address in `env`"),
     ("runtime", "set `default-runtime` in daemon.json on some nodes, and select them with `place`"),
-    ("volumes_from", "give both apps the same `driver` volume, or run them in one pod"),
 ];
 
 /// Unsupported keys without which a service still works, with an alternative for each.
@@ -126,7 +125,7 @@ const UNSUPPORTED_KEYS: [(&str, &str); 22] = [
 ];
 
 /// Supported keys, for suggesting corrections.
-const KNOWN: [&str; 49] = [
+const KNOWN: [&str; 50] = [
     "attach",
     "build",
     "cap_add",
@@ -175,6 +174,7 @@ const KNOWN: [&str; 49] = [
     "tmpfs",
     "user",
     "volumes",
+    "volumes_from",
     "working_dir",
 ];
 
@@ -186,6 +186,7 @@ impl<'a> AppBuilder<'a> {
             project,
             log,
             fields: Map::new(),
+            named_mounts: Vec::new(),
             parameters: Vec::new(),
             comments: Vec::new(),
         };
@@ -226,7 +227,7 @@ impl<'a> AppBuilder<'a> {
             "tty" => self.put("tty", is_true(node)),
             // Handled later, together with related keys.
             "command" | "entrypoint" | "environment" | "env_file" | "ports" | "expose" | "networks"
-            | "network_mode" | "hostname" | "depends_on" | "links" => {}
+            | "network_mode" | "hostname" | "depends_on" | "links" | "volumes_from" => {}
             "healthcheck" if self.is_job() => {
                 self.log.differs(key.at, "jobs have no health check; exit code 0 means success");
             }

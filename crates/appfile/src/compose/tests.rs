@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 /// Other files in the Compose file's directory, as name and content.
 type Files<'a> = &'a [(&'a str, &'a str)];
 
-fn try_import(text: &str, files: Files<'_>, profiles: &[&str]) -> Result<Import, Vec<Diagnostic>> {
+pub(super) fn try_import(text: &str, files: Files<'_>, profiles: &[&str]) -> Result<Import, Vec<Diagnostic>> {
     let profiles: Vec<String> = profiles.iter().map(|it| (*it).to_owned()).collect();
     let around = ImportContext {
         file: "compose.yaml",
@@ -85,7 +85,7 @@ fn secrets(import: &Import) -> Vec<String> {
 const UNSUPPORTED_KEYS: &str = "annotations blkio_config cap_add cgroup cgroup_parent cpu_count cpu_percent cpu_period cpu_quota \
     cpu_rt_period cpu_rt_runtime cpu_shares cpuset credential_spec device_cgroup_rules devices dns domainname external_links gpus \
     ipc isolation label_file mac_address mem_swappiness models network_mode oom_kill_disable pid post_start pre_stop \
-    privileged provider security_opt storage_opt use_api_socket userns_mode uts volumes_from";
+    privileged provider security_opt storage_opt use_api_socket userns_mode uts";
 
 #[test]
 fn every_compose_key_is_imported_or_reported_with_its_line() {

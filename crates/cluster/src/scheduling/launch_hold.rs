@@ -92,6 +92,11 @@ impl LaunchHold {
 /// Returns an app in `startsAfter` that has no running instance and is being deployed together with `app`.
 fn awaited_start(state: &State, app: &App) -> Option<AppId> {
     let names = app.current.spec.policy.settings.starts_after.text()?;
+    // Its sharers wait for it to load the snapshot.
+    let must_load = app.current.spec.policy.settings.data_snapshot.is_set() && !state.has_loaded_volume(app);
+    if must_load && state.sharers_of(&app.id).next().is_some() {
+        return None;
+    }
     let step = state.change_of(app).filter(|it| !it.settled && app.held.is_none())?.step;
     let group = app.id.group();
     let others = names.split(',').filter_map(|name| PathId::parse_in(&group, name.trim()).ok());

@@ -52,7 +52,7 @@ apps:
     env:
       POSTGRES_USER: app
       POSTGRES_PASSWORD: {secret: db-password}
-    # `db-data` is created on one node, which reserves its size; the app is then tied to that node.
+    # `db-data` is a new volume on one node, which reserves its size; the app is then tied to that node.
     volumes:
       db-data: {path: /var/lib/postgresql/data, size: 1GiB}
     container:
