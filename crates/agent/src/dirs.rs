@@ -165,6 +165,7 @@ impl Dirs {
         ignore_not_found(&note, fs::remove_file(&note))?;
         self.remove_copy_records(reservation)?;
         self.discard_seeds(reservation)?;
+        self.clear_sharer_marker(reservation)?;
         ignore_not_found(&dir, fs::remove_dir_all(&dir))?;
         self.clear_restore_marker(reservation)
     }

@@ -70,7 +70,7 @@ fn does_not_destroy_volumes_in_use() {
 #[test]
 fn does_not_destroy_a_volume_that_another_app_mounts() {
     let mut desk = Harness::new(false);
-    let mount = model::protocol::SharedMount { reservation: reservation(), has_data: true };
+    let mount = model::protocol::SharedMount { reservation: reservation(), has_data: true, seeded: [].into() };
     let sharer = Assignment { shared: [("web".to_owned(), mount)].into(), ..assignment(1) };
     desk.assign(vec![sharer]);
     desk.done(1, OperationResult::Succeeded(running()));

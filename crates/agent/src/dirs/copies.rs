@@ -33,7 +33,7 @@ impl Dirs {
 
     /// Returns whether an instance has been started on a reservation's volumes.
     pub(crate) fn was_used(&self, reservation: InstanceId) -> bool {
-        self.record_path(reservation).exists()
+        self.record_path(reservation).exists() || self.sharer_marker(reservation).exists()
     }
 
     /// Checks that every volume that was created for a reservation still exists.

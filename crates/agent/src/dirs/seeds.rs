@@ -11,10 +11,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 impl Dirs {
-    /// Returns whether a volume has never existed. One that is empty or lost has.
+    /// Returns whether a volume has never existed. One that is empty or lost has, unless only a sharer has mounted it.
     pub(crate) fn is_new_volume(&self, reservation: InstanceId, container_path: &str) -> Result<bool, Error> {
         let is_recorded = self.recorded_volumes(reservation)?.contains(&dir_name(container_path));
-        Ok(volume_dir_action(is_recorded, self.volume(reservation, container_path).is_dir()) == VolumeDirAction::Create)
+        let path = self.volume(reservation, container_path);
+        let is_absent = volume_dir_action(is_recorded, path.is_dir()) == VolumeDirAction::Create;
+        Ok(is_absent || (!is_recorded && self.is_left_empty(reservation, &path)))
     }
 
     /// Returns the directory in which a reservation's new volumes are filled. It exists only during or after an
@@ -45,7 +47,10 @@ impl Dirs {
         if !move_unless_taken(&staging, &target).map_err(at)? {
             for entry in fs::read_dir(&staging).map_err(at)? {
                 let entry = entry.map_err(at)?;
-                move_unless_taken(&entry.path(), &target.join(entry.file_name())).map_err(at)?;
+                let dir = target.join(entry.file_name());
+                if !move_unless_taken(&entry.path(), &dir).map_err(at)? && self.is_left_empty(reservation, &dir) {
+                    super::shared::fill(&entry.path(), &dir).map_err(at)?;
+                }
             }
             sync_dir(&target)?;
             self.discard_seeds(reservation)?;
@@ -55,7 +60,7 @@ impl Dirs {
 }
 
 /// Renames a directory, or returns false if the target exists. A plain rename would replace an empty directory.
-fn move_unless_taken(from: &Path, to: &Path) -> io::Result<bool> {
+pub(super) fn move_unless_taken(from: &Path, to: &Path) -> io::Result<bool> {
     match rustix::fs::renameat_with(CWD, from, CWD, to, RenameFlags::NOREPLACE) {
         Ok(()) => Ok(true),
         Err(Errno::EXIST) => Ok(false),

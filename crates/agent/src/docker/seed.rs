@@ -41,8 +41,26 @@ impl Docker {
         listener: &StartListener,
         abandoned: &CancellationToken,
     ) -> Result<bool, Error> {
-        let (Some(reservation), Some(image)) = (assignment.reservation, &container.body.image) else { return Ok(true) };
-        let wanted = seeds(assignment, container, &self.inner.place.dirs);
+        self.open_shared_volumes(assignment).await?;
+        for reservation in assignment.mounted_reservations().collect::<Vec<InstanceId>>() {
+            if !self.seed_reservation(assignment, reservation, container, to_pull, listener, abandoned).await? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    async fn seed_reservation(
+        &self,
+        assignment: &Assignment,
+        reservation: InstanceId,
+        container: &ContainerRequest,
+        to_pull: &mut BTreeSet<String>,
+        listener: &StartListener,
+        abandoned: &CancellationToken,
+    ) -> Result<bool, Error> {
+        let Some(image) = &container.body.image else { return Ok(true) };
+        let wanted = seeds(assignment, reservation, container, &self.inner.place.dirs);
         if wanted.is_empty() || self.new_volumes(reservation, wanted.clone()).await?.is_empty() {
             return Ok(true);
         }
@@ -128,8 +146,8 @@ impl Docker {
 }
 
 /// Returns the volumes that start with the image's files, each with its first mount outside the sandbox.
-fn seeds(assignment: &Assignment, container: &ContainerRequest, dirs: &Dirs) -> Vec<Seed> {
-    let Some((spec, reservation)) = assignment.spec.as_ref().zip(assignment.reservation) else { return Vec::new() };
+fn seeds(assignment: &Assignment, reservation: InstanceId, container: &ContainerRequest, dirs: &Dirs) -> Vec<Seed> {
+    let Some(spec) = &assignment.spec else { return Vec::new() };
     let mounts = container.body.host_config.as_ref().and_then(|it| it.mounts.as_deref()).unwrap_or_default();
     let seed = |volume: &str| {
         let source = dirs.volume(reservation, volume).display().to_string();
@@ -138,7 +156,10 @@ fn seeds(assignment: &Assignment, container: &ContainerRequest, dirs: &Dirs) -> 
         let target = targets.find(|target| !target.starts_with(agent_core::SANDBOX))?;
         Some(Seed { volume: volume.to_owned(), target })
     };
-    spec.seeded_volumes().filter_map(seed).collect()
+    match assignment.shared.values().find(|mount| mount.reservation == reservation) {
+        Some(mount) => mount.seeded.iter().map(String::as_str).filter_map(seed).collect(),
+        None => spec.seeded_volumes().filter_map(seed).collect(),
+    }
 }
 
 fn container_name(reservation: InstanceId) -> String {

@@ -108,7 +108,10 @@ impl State {
 
     /// Returns what an agent needs to mount a volume in a sharer.
     pub(crate) fn shared_mount(&self, reservation: InstanceId) -> SharedMount {
-        SharedMount { reservation, has_data: self.reservation(reservation).is_some_and(|volume| volume.has_data) }
+        let volume = self.reservation(reservation);
+        let owner = volume.and_then(|volume| self.app(&volume.app));
+        let seeded = owner.into_iter().flat_map(|owner| owner.current.spec.seeded_volumes()).map(str::to_owned);
+        SharedMount { reservation, has_data: volume.is_some_and(|volume| volume.has_data), seeded: seeded.collect() }
     }
 
     /// Returns whether any instance holds or shares a volume.

@@ -70,11 +70,13 @@ pub struct Assignment {
 }
 
 /// Another app's reservation that an instance mounts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SharedMount {
     pub reservation: InstanceId,
     /// An instance has run on its volumes, so they must exist.
     pub has_data: bool,
+    /// The volumes that start with an image's files, according to their owner.
+    pub seeded: BTreeSet<String>,
 }
 
 impl Assignment {
