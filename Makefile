@@ -117,7 +117,7 @@ ui: ## Build the web UI, which the next cargo build embeds
 screenshots: ## Regenerate the README's screenshots; run make demo first
 	scripts/setup chromium node
 	scripts/ui
-	node ui/tests/screenshots.mjs http://127.0.0.1:8080 docs/images apps-light waiting-dark
+	node ui/tests/screenshots.mjs http://127.0.0.1:8080 docs/images projects-light waiting-dark
 
 lint: ## Check formatting, lints, docs, licences and dependency rules
 	scripts/setup build deny

@@ -1,7 +1,7 @@
 // Takes screenshots of the main pages while `make demo` runs: node tests/screenshots.mjs URL DIRECTORY [NAME...]
 // NAME selects a page and theme, such as `waiting-dark`.
 //
-// The script adds a waiting app, one that fails to start and one that crashes, and removes them afterwards. They contact
+// The script adds a few projects, with apps that wait, fail to start or crash, and removes them afterwards. They contact
 // no other host, so no screenshot shows a third party's host name.
 import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
@@ -10,18 +10,30 @@ const [base = "http://127.0.0.1:8080", directory = "docs/images", ...only] = pro
 process.env.EKIDEN_URL = base;
 const { THEMES, api, eventually, launch, web } = await import("./browser.mjs");
 
-const APPS = [
-  web("/search/indexer", { instances: 2, cpus: 1, mem: 800_000 }),
-  // Nothing listens on this port.
-  web("/web/checkout", { instances: 2, cpus: 0.1, mem: 32, container: { type: "DOCKER", docker: { image: "localhost:1/checkout:7" } }, healthChecks: [] }),
-  web("/web/legacy", { cpus: 0.1, mem: 32, args: ["--exit-after-ms", "900"], healthChecks: [] }),
+/** @type {(host: string) => object} */
+const at = (host) => ({ labels: { EKIDEN_INGRESS_0_HOST: `${host}.localhost` } });
+/** Each deploy's commit subject, environment and apps. */
+const DEPLOYS = [
+  ["Index product reviews", undefined, web("/search/indexer", { instances: 2, cpus: 1, mem: 800_000 }), web("/search/api", at("search"))],
+  ["Retry declined cards", undefined,
+    // Nothing listens on this port.
+    web("/billing/checkout", { instances: 2, cpus: 0.1, mem: 32, container: { type: "DOCKER", docker: { image: "localhost:1/checkout:7" } }, healthChecks: [] }),
+    web("/billing/worker", { cpus: 0.1, mem: 32, args: ["--exit-after-ms", "900"], healthChecks: [] }),
+    web("/billing/web", at("billing"))],
+  ["Add gift wrapping", "staging", web("/staging/shop/web", at("staging.shop"))],
+  ["Show delivery dates", "production", web("/shop/web", { instances: 2, ...at("shop") }), web("/shop/api", at("api.shop"))],
+  ["Describe the new API", "staging", web("/staging/docs/site", at("staging.docs"))],
+  ["Describe the new API", "production", web("/docs/site", at("docs"))],
+  ["Publish the December post", undefined, web("/blog/web", at("blog"))],
 ];
 const app = "/ui/app/demo/web";
 /** Each page's name, path and the texts to wait for. */
 const PAGES = [
+  ["projects", "/ui/projects", "crash-looping", "delayed"],
+  ["project", "/ui/project/shop"],
   ["apps", "/ui/apps", "Crash-looping", "Delayed"],
   ["app", app],
-  ["failing", "/ui/app/web/checkout", "Delayed"],
+  ["failing", "/ui/app/billing/checkout", "Delayed"],
   ["configuration", `${app}?tab=configuration`],
   ["versions", `${app}?tab=versions`],
   ["deployments", "/ui/deployments"],
@@ -35,12 +47,20 @@ mkdirSync(directory, { recursive: true });
 assert.equal((await api("GET", "/v2/apps/demo/web")).status, 200, `/demo/web is not running at ${base}: run make demo`);
 const browser = await launch();
 let taken = 0;
+/** @type {string[]} */
+const created = [];
 try {
-  for (const it of APPS) assert.equal((await api("PUT", `/v2/apps${it.id}?force=true`, it)).status, 201, `${it.id} already exists`);
+  for (const [subject, environment, ...apps] of DEPLOYS) {
+    for (const { id } of apps) assert.equal((await api("GET", `/v2/apps${id}`)).status, 404, `${id} already exists`);
+    const { status, json } = await api("POST", "/v3/deploy", { apps, environment, git: { subject } });
+    assert.equal(status, 202, JSON.stringify(json));
+    created.push(...apps.map((it) => it.id));
+  }
+  await eventually("the working projects are deployed", async () => (await api("GET", "/v2/deployments")).json.length <= 2);
   // Wait until both backoffs are longer than a screenshot takes.
   const waitForBackoff = () => eventually("the failing apps back off", async () => {
     const { queue } = (await api("GET", "/v2/queue")).json;
-    return ["/web/checkout", "/web/legacy"].every((id) => queue.some((it) => it.app.id === id && it.delay.timeLeftSeconds >= 5));
+    return ["/billing/checkout", "/billing/worker"].every((id) => queue.some((it) => it.app.id === id && it.delay.timeLeftSeconds >= 5));
   });
   for (const theme of THEMES) {
     const page = await browser.newPage({ viewport: { width: 1280, height: 800 }, colorScheme: theme, reducedMotion: "reduce" });
@@ -56,7 +76,7 @@ try {
     }
   }
 } finally {
-  for (const { id } of APPS) await api("DELETE", `/v2/apps${id}?force=true`);
+  for (const id of created) await api("DELETE", `/v2/apps${id}?force=true`);
   await browser.close();
 }
 console.log(`saved ${taken} screenshots in ${directory}`);

@@ -42,6 +42,6 @@ export { marked, plain } from "../src/lib/lines.ts";
 export { fieldError, fieldMessage, summarize } from "../src/lib/errors.ts";
 export { costCharts, currencyOf, printMoney } from "../src/lib/cost.ts";
 export { scaledText } from "../src/lib/group-scale.ts";
-export { arrange, deploysOf, environmentLabel, health, locate, splitGroup, titleOf } from "../src/lib/projects.ts";
+export { arrange, deploysOf, environmentLabel, health, isFirstDeploy, lastDeploy, locate, splitGroup, titleOf } from "../src/lib/projects.ts";
 export { environmentTargets, fieldDifferences, rollbackCommand, undoableApps } from "../src/lib/rollback.ts";
 export { deployMarks, trafficCharts, trafficTotals } from "../src/lib/traffic.ts";

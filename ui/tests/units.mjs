@@ -575,7 +575,7 @@ test("failing projects come first, and a failed migration blocks an update", () 
   const apps = ["/a/web", summaryOf("/previews/1/web", { status: "crash-looping" }), summaryOf("/m/web", { status: "waiting" }), summaryOf("/b/web", { status: "suspended" }), ...migrated];
   assert.deepEqual(arranged(apps, { previews: [{ path: "/previews/1", base: "/a" }] }).projects.map((one) => one.path), ["/z", "/m", "/a", "/b"]);
   assert.deepEqual(it.health(migrated), { tone: "bad", text: "Update blocked" });
-  assert.deepEqual(it.health([...migrated, summaryOf("/z/api", { status: "crash-looping" })]), { tone: "bad", text: "1 app failing" });
+  assert.deepEqual(it.health([...migrated, summaryOf("/z/api", { status: "crash-looping" }), summaryOf("/z/cron", { status: "delayed" })]), { tone: "bad", text: "2 apps failing" });
   assert.equal(it.health([summaryOf("/z/web", { status: "deploying", blockedBy: ["/z/web-release"] })]).text, "Deploying");
 });
 
@@ -583,6 +583,12 @@ test("scaling is not a project's last deploy", () => {
   const deployed = (id, app, action) => ({ id, changes: [{ app, action, to: id }] });
   const history = [deployed("4", "/b/web", "replace"), deployed("3", "/a/web", "scale"), deployed("2", "/a/web", "scale"), deployed("1", "/a/web", "create")];
   assert.deepEqual(it.deploysOf([summaryOf("/a/web", { configuredAt: "2" })], history).map((one) => one.id), ["2", "1"]);
+});
+
+test("an automatic rollback does not hide the failed deploy, and a first deploy has nothing to return to", () => {
+  const [undo, failed] = [{ id: "2", changes: [{ from: "1" }] }, { id: "1", status: "failed", changes: [{}] }];
+  assert.deepEqual([[undo, { ...failed, by: "2" }], [undo, failed], []].map((one) => it.lastDeploy(one)?.id), ["1", "2", undefined]);
+  assert.deepEqual([[failed], [undo, failed], []].map(it.isFirstDeploy), [true, false, false]);
 });
 
 test("a deploy is named by the best text that it has", () => {

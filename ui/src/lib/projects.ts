@@ -147,7 +147,8 @@ const SEVERITY: Tone[] = ["bad", "warn", "wait", "info", "ok", "mute"];
 
 export function health(all: AppSummary[]): Health {
   const apps = withoutReleaseJobs(all);
-  const tones = failing(apps).map((it) => tone(it.status));
+  // A delayed app has failed to start.
+  const tones = failing(apps).map((it) => (it.status === "delayed" ? "bad" : tone(it.status)));
   if (apps.some(isBlocked) && !tones.includes("bad")) return { tone: "bad", text: "Update blocked" };
   for (const [worst, text] of [["bad", "failing"], ["warn", "degraded"], ["wait", "waiting"]] as const) {
     const n = tones.filter((it) => it === worst).length;
@@ -169,6 +170,12 @@ export function deploysOf(apps: AppSummary[], deployments: Deployment[]): Deploy
   const configured = new Map(apps.map((it) => [it.id, it.configuredAt]));
   return deployments.filter((it) => it.changes.some(({ app, action, to }) => ids.has(app) && (action !== "scale" || to === configured.get(app))));
 }
+
+/** The newest of these deploys. An automatic rollback must not hide the failure that caused it. */
+export const lastDeploy = ([newest, before]: Deployment[]): Deployment | undefined => (before?.status === "failed" && before.by === newest?.id ? before : newest);
+
+/** Whether these deploys have only created apps, so that there is no earlier state. */
+export const isFirstDeploy = (deploys: Deployment[]): boolean => deploys.length > 0 && deploys.every((it) => it.changes.every((change) => !change.from));
 
 /** Names a deploy by its release, its comment or its commit's subject, or else by its apps. */
 export function titleOf({ changes, release, comment, git }: Deployment, isRollback: boolean): string {

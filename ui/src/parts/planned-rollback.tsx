@@ -35,7 +35,7 @@ function PlannedRollback({ title, targets }: { title: string; targets: RollbackT
           {apps.length === 0
             ? <p><strong>There is nothing to roll back.</strong> The last change has no earlier working version to return to.</p>
             : <p>This restores {apps.length === 1 ? "the earlier definition of 1 app" : `the earlier definitions of ${count(apps.length, "app")}`}. Other apps, instance counts and data stay as they are.</p>}
-          {plan.changes.length > 0 && <ul class="planned">{plan.changes.map((it) => <Change key={it.id} of={it} to={apps.find((app) => app.id === it.id)?.to} />)}</ul>}
+          {plan.changes.length > 0 && <ul class="planned">{plan.changes.toSorted((a, b) => a.id.localeCompare(b.id)).map((it) => <Change key={it.id} of={it} to={apps.find((app) => app.id === it.id)?.to} />)}</ul>}
           {plan.kept.length > 0 && <p>Without an earlier version, and so unchanged: {plan.kept.join(", ")}.</p>}
           {takesOver ? <p class="caution">Another deployment is in progress. Taking over cancels it without undoing its changes.</p> : plan.refused && <p class="wrong">The rollback would be rejected: <Message text={withLocalTimes(plan.refused.detail)} /></p>}
           {plan.waiting.map((it) => <p key={it} class="wrong">The rollback would wait: {withUnits(it)}</p>)}
@@ -53,7 +53,7 @@ function Change({ of, to }: { of: PlannedApp; to: string | undefined }) {
   const fields = (of.diff ?? []).filter((it, _, all) => !it.path.startsWith("/digests") || !all.some((other) => other.path.endsWith("/image")));
   return (
     <li>
-      <strong>{of.id}</strong> <span class="muted">{to ? `returns to the version from ${clock(to)}` : of.action === "remove" ? "is removed" : "changes with it"}</span>
+      <strong>{of.id}</strong> <span class="muted">{to ? `returns to the version from ${clock(to)}` : of.action === "remove" ? "is removed" : "follows its app"}</span>
       {to && fields.length > 0 && <Differences of={fields.flatMap(fieldDifferences)} />}
       <p class="hint">{!isJob ? instances(of) : of.launches > 0 ? "The job runs now." : "The job does not run."}</p>
     </li>

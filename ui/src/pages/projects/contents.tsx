@@ -2,7 +2,8 @@
 import { useResource } from "../../api/resource.ts";
 import { locks } from "../../api/store.ts";
 import type { AppSummary, BackupList } from "../../api/types.ts";
-import { failing } from "../../lib/attention.ts";
+import { failing, needsAttention } from "../../lib/attention.ts";
+import { clock } from "../../lib/format.ts";
 import { type ProjectEnvironment, withoutReleaseJobs } from "../../lib/projects.ts";
 import { hasSetting, setting } from "../../lib/settings.ts";
 import { Ago, Card, Chip, StatusChip } from "../../parts/parts.tsx";
@@ -25,6 +26,7 @@ export function Apps({ of: { apps, group } }: { of: ProjectEnvironment }) {
             <div class="what">
               <span><AppName of={it} group={group} />{it.job && <span class="tag">job</span>}{isPinned(it) && <span class="tag">pinned</span>}</span>
               {it.job ? <span class="hint">{job(it.job)}</span> : <code class="hint one-line" title={image(it)}>{image(it)}</code>}
+              {!it.job && it.lastFailure && needsAttention(it.status) && it.status !== "waiting" && <span class="wrong">{it.lastFailure.message}</span>}
             </div>
             <div class="state">
               <StatusChip of={it} />
@@ -79,7 +81,7 @@ function Backups({ app, all }: { app: string; all: BackupList }) {
     <>
       {scheduled && (
         <span class="hint">
-          Backups <BackupChip of={scheduled} /> {scheduled.lastTaken && <>last <LastBackup of={scheduled} /></>}
+          Backups <BackupChip of={scheduled} /> {scheduled.lastTaken ? <>last <LastBackup of={scheduled} /></> : scheduled.next && `first at ${clock(scheduled.next)}`}
           {scheduled.onlyOnNode && <span class="caution"> only on {scheduled.onlyOnNode}</span>}
           {isBackupFailing(scheduled) && <> <BackupProblem of={scheduled} /></>}
         </span>

@@ -13,7 +13,7 @@ import { Steps } from "../../parts/steps.tsx";
 import { appHref, href } from "../../shell/router.ts";
 import { DeployByline, HealthChip, HealthIcon, deployResult, deployTitle } from "./parts.tsx";
 
-const EARLIER_MAX = 5;
+const OTHERS_MAX = 5;
 
 export function LastDeploy({ of, apps }: { of: Deployment; apps: AppSummary[] }) {
   const [isRunning, hasFailed] = [of.status === "running", of.status === "failed"];
@@ -30,6 +30,7 @@ export function LastDeploy({ of, apps }: { of: Deployment; apps: AppSummary[] })
         {it.git?.sha && <> · <code><Shown at={commitHref(it.git, it.ci)}>{it.git.sha.slice(0, 8)}</Shown></code></>}
         {it.git?.branch && ` on ${it.git.branch}`}
       </p>
+      {hasFailed && it.by && <p>It was <a href={href(`/deployment/${it.by}`)}>rolled back automatically</a>.</p>}
       {isRunning && <Steps of={it} />}
       {hasFailed && !evidence && <ul class="plain">{it.waiting.map((text) => <li key={text}>{withUnits(text)}</li>)}</ul>}
       {evidence && (
@@ -42,11 +43,11 @@ export function LastDeploy({ of, apps }: { of: Deployment; apps: AppSummary[] })
   );
 }
 
-export const EarlierDeploys = ({ of }: { of: Deployment[] }) =>
+export const OtherDeploys = ({ of }: { of: Deployment[] }) =>
   of.length === 0 ? null : (
-    <Card title="Earlier deploys">
+    <Card title="Other deploys">
       <ul class="project-rows earlier">
-        {of.slice(0, EARLIER_MAX).map((it) => (
+        {of.slice(0, OTHERS_MAX).map((it) => (
           <li key={it.id}>
             <HealthIcon of={deployResult(it)} />
             <div class="what">

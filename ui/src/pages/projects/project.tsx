@@ -2,7 +2,7 @@
 import { deployments, everything } from "../../api/store.ts";
 import type { Route } from "../../api/types.ts";
 import { isWithin } from "../../lib/paths.ts";
-import { type Project, type ProjectEnvironment, deploysOf, environmentLabel, health, locate } from "../../lib/projects.ts";
+import { type Project, type ProjectEnvironment, deploysOf, environmentLabel, health, isFirstDeploy, lastDeploy, locate } from "../../lib/projects.ts";
 import { environmentTargets } from "../../lib/rollback.ts";
 import { environmentHref, lasts } from "../../parts/environments.tsx";
 import { Held, Link } from "../../parts/locks.tsx";
@@ -11,7 +11,7 @@ import { Act, Card, Empty, Heading, Icon } from "../../parts/parts.tsx";
 import { rollBack } from "../../parts/planned-rollback.tsx";
 import { href, projectHref } from "../../shell/router.ts";
 import { Apps, Services } from "./contents.tsx";
-import { EarlierDeploys, LastDeploy } from "./deploys.tsx";
+import { LastDeploy, OtherDeploys } from "./deploys.tsx";
 import { HealthChip, HealthIcon, type Overview, ShortUrl, canOpen, routesOf, useProjects } from "./parts.tsx";
 
 export function ProjectPage({ path }: { path: string }) {
@@ -38,11 +38,12 @@ export function ProjectPage({ path }: { path: string }) {
 function Environment({ all, project, of }: { all: Overview; project: Project; of: ProjectEnvironment }) {
   const { group, apps, preview } = of;
   const routes = routesOf(apps, all.routes);
-  const [last, ...earlier] = deploysOf(apps, deployments.value);
+  const history = deploysOf(apps, deployments.value);
+  const last = lastDeploy(history);
   const directories = all.directories.filter((it) => apps.some((app) => Object.hasOwn(it.apps, app.id)));
   const nested = project.environments.filter((it) => it !== of && isWithin(it.group, group));
   const covers = (path: string): boolean => isWithin(path, group) && !nested.some((it) => isWithin(path, it.group));
-  const targets = environmentTargets(of, everything.value, last);
+  const targets = isFirstDeploy(history) ? [] : environmentTargets(of, everything.value, history[0]);
   const site = routes.find(canOpen);
   const hasEnvironments = project.environments.length > 1 || of.name !== "";
   const name = project.path.slice(1);
@@ -67,7 +68,7 @@ function Environment({ all, project, of }: { all: Overview; project: Project; of
           </ul>
         </nav>
       )}
-      {preview && <p class="preview-note muted">Preview of {preview.base} by {preview.owner}. {lasts(preview)}. <Link of={preview} /> <a href={environmentHref(preview.path)}>Manage preview</a></p>}
+      {preview && <p class="preview-note muted">Preview of {preview.base} by {preview.owner}. {lasts(preview)}. {preview.link && <><Link of={preview} /> · </>}<a href={environmentHref(preview.path)}>Manage preview</a></p>}
       <Held id={group} />
       {directories.map((it) => <Managed key={`${it.name} ${it.environment}`} by={it} covers={covers} />)}
       <div class="two project">
@@ -78,7 +79,7 @@ function Environment({ all, project, of }: { all: Overview; project: Project; of
         </div>
         <div class="col">
           <Urls routes={routes} group={group} />
-          <EarlierDeploys of={earlier} />
+          <OtherDeploys of={history.filter((it) => it !== last)} />
           <Card title="More in this group" aside={<code>{group}</code>}>
             <p class="links">
               <a href={href("/apps", { filter: `group:${group}` })}>Group actions</a>

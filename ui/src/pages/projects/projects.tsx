@@ -1,10 +1,10 @@
 // The landing page: every project with its health, URLs and last deploy.
-import { may } from "../../api/session.ts";
+import { may, session } from "../../api/session.ts";
 import { deployments } from "../../api/store.ts";
 import type { AppSummary, Route } from "../../api/types.ts";
 import { failing } from "../../lib/attention.ts";
 import { count } from "../../lib/format.ts";
-import { type Project, deploysOf, environmentLabel, health, projectHealth, withoutReleaseJobs } from "../../lib/projects.ts";
+import { type Project, deploysOf, environmentLabel, health, lastDeploy, projectHealth, withoutReleaseJobs } from "../../lib/projects.ts";
 import { hasSetting } from "../../lib/settings.ts";
 import { Ago, Card, Cli, Empty, Heading, StatusChip } from "../../parts/parts.tsx";
 import { href, parameter, projectHref, setParameters } from "../../shell/router.ts";
@@ -56,7 +56,7 @@ function ProjectCard({ of, all }: { of: Project; all: Overview }) {
   const apps = (lasting.length > 0 ? lasting : previews).flatMap((it) => it.apps);
   const routes = routesOf(main.apps, all.routes);
   const problems = lasting.flatMap((environment) => failing(withoutReleaseJobs(environment.apps)).map((app) => ({ environment, app })));
-  const last = deploysOf(apps, deployments.value)[0];
+  const last = lastDeploy(deploysOf(apps, deployments.value));
   const hasDrift = all.directories.some((it) => apps.some((app) => it.drifted.includes(app.id)));
   const state = projectHealth(of);
   return (
@@ -127,10 +127,10 @@ function OtherApps({ apps, routes }: { apps: AppSummary[]; routes: Route[] }) {
 const FirstProject = () => (
   <section class="card first-project" aria-labelledby="first-project">
     <h2 id="first-project">Deploy your first project</h2>
-    <p class="muted">A project holds an application's apps, databases and URLs. Run these commands in the directory with your code.</p>
+    <p class="muted">A project holds apps that belong together, with their databases and URLs. Run these commands in the directory with your code.</p>
     <ol>
-      <li>Point the CLI at this cluster.<Cli line={`export EKIDEN_URL=${location.origin}`} /></li>
-      <li>Write an app file from your Dockerfile, Procfile or Compose file.<Cli line="ekiden init" /></li>
+      <li>Point the CLI at this cluster.{session.value?.needsToken && <> Also set <code>EKIDEN_TOKEN</code> to your token.</>}<Cli line={`export EKIDEN_URL=${location.origin}`} /></li>
+      <li>Write an app file for your code.<Cli line="ekiden init" /></li>
       <li>Build and deploy it. The project appears here.<Cli line="ekiden deploy --wait" /></li>
     </ol>
     {may("deployer") && <p>Already have an image or a Compose file? <a href={href("/new")}>Deploy it from the browser</a>.</p>}
