@@ -2,6 +2,7 @@
 
 pub(crate) mod deploy_request;
 pub(crate) mod directory;
+pub(crate) mod edit;
 pub(crate) mod encrypted_secrets;
 pub(crate) mod file;
 pub(crate) mod mounted_files;

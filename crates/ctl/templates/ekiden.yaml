@@ -1,8 +1,12 @@
 # The app file. Apply it with `ekiden deploy` and check it with `ekiden validate`. `ekiden help app-file` lists all
 # settings.
+[% if project %]
 version: 2
+# The group that contains this project's apps, databases and secrets.
+project: [= project =]
+[% endif %]
 apps:
-  [= name =]:
+  [= app =]:
     # `ekiden deploy` builds this directory with Docker. CI passes its own image with `ekiden deploy --image …`.
     build: .
     # A registry to push the image to. Without one, it is uploaded to the cluster.
@@ -30,4 +34,4 @@ apps:
 
 # Overrides per environment. Select one with `ekiden deploy --env production`.
 environments:
-  production: { apps: { [= name =]: { instances: 3 } } }
+  production: { apps: { [= app =]: { instances: 3 } } }

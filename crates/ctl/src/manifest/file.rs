@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
 use std::path::Path;
+use wire::definition::ReleaseCommand;
 
 /// The default app file names.
 pub(crate) const DEFAULT_NAMES: [&str; 3] = ["ekiden.yaml", "ekiden.yml", "ekiden.json"];
@@ -202,6 +203,22 @@ pub(crate) fn default_app_file(session: &Session<'_>) -> Result<String> {
         let err = Error::new(Kind::Usage, format!("no file given, and no {} in this directory", DEFAULT_NAMES[0]));
         err.hint("create one with `ekiden init`")
     })
+}
+
+/// Returns the apps that a file defines itself: no backing services and no release jobs.
+pub(crate) fn own_apps(apps: &[App]) -> Vec<&App> {
+    let is_release_job = |job: &App| {
+        let owner = job.id.strip_suffix("-release").and_then(|id| apps.iter().find(|it| it.id == id));
+        owner.is_some_and(|it| ReleaseCommand::of(&wire::settings::of(&it.definition.to_json())).is_some())
+    };
+    apps.iter().filter(|it| it.service.is_none() && !is_release_job(it)).collect()
+}
+
+/// Returns whether a file has a name such as `.env`, `.env.production` or `web.env`.
+pub(crate) fn is_env_file(file: &str) -> bool {
+    let name = file.rsplit(['/', '\\']).next().unwrap_or(file);
+    let mut extensions = name.split('.').skip(1);
+    extensions.clone().any(|it| it == "env") && !extensions.any(|it| matches!(it, "yaml" | "yml" | "json"))
 }
 
 /// Fails if there are errors. If `lenient`, fields that have no effect are only warnings.

@@ -47,9 +47,13 @@ pub(crate) enum Ci {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub(crate) struct ProjectSpec {
     pub(crate) template: Template,
-    /// The app's name.
+    /// The name of the project, or without one, of the app.
     pub(crate) name: String,
     pub(crate) ci: Ci,
+    /// Whether the app file has `version` and `project`. An update never adds them, because that would change the app's
+    /// behaviour, and the IDs of the app and its databases.
+    #[serde(default)]
+    pub(crate) has_project: bool,
 }
 
 /// The record of how a project was generated.
@@ -124,6 +128,27 @@ const SHARED: [(&str, &str); 3] = [
 ///
 /// Fails if a template is invalid.
 pub(crate) fn render(requested: &ProjectSpec) -> Result<BTreeMap<String, String>, minijinja::Error> {
+    let (recipe, text) = requested.ci.config_file();
+    let template = requested.template.to_possible_value().map(|it| it.get_name().to_owned()).unwrap_or_default();
+    let (project, app) = match (requested.has_project, requested.template) {
+        (false, _) => ("", &*requested.name),
+        (true, Template::Worker) => (&*requested.name, "worker"),
+        (true, _) => (&*requested.name, "web"),
+    };
+    let known =
+        [("name", &*requested.name), ("project", project), ("app", app), ("template", &*template), ("recipe", recipe)];
+    let rendered = SHARED
+        .iter()
+        .chain(requested.template.files())
+        .map(|(path, text)| Ok(((*path).to_owned(), fill(text, known.map(|(name, it)| (name, it.to_owned())))?)));
+    rendered.chain([Ok((recipe.to_owned(), text.to_owned()))]).collect()
+}
+
+/// Renders one template with these values.
+pub(crate) fn fill(
+    text: &str,
+    values: impl IntoIterator<Item = (&'static str, String)>,
+) -> Result<String, minijinja::Error> {
     // Braces have a meaning in shells, YAML and CI configurations.
     let mut syntax = SyntaxConfig::builder();
     syntax.block_delimiters("[%", "%]").variable_delimiters("[=", "=]").comment_delimiters("[#", "#]");
@@ -132,15 +157,8 @@ pub(crate) fn render(requested: &ProjectSpec) -> Result<BTreeMap<String, String>
     engine.set_syntax(syntax.build()?);
     engine.set_undefined_behavior(UndefinedBehavior::Strict);
     engine.set_auto_escape_callback(|_| minijinja::AutoEscape::None);
-    let (recipe, text) = requested.ci.config_file();
-    let template = requested.template.to_possible_value().map(|it| it.get_name().to_owned()).unwrap_or_default();
-    let known = [("name", &*requested.name), ("template", &template), ("recipe", recipe)];
-    let known: BTreeMap<&str, Value> = known.into_iter().map(|(name, it)| (name, it.into())).collect();
-    let rendered = SHARED
-        .iter()
-        .chain(requested.template.files())
-        .map(|(path, text)| Ok(((*path).to_owned(), engine.render_named_str(path, text, Value::from(known.clone()))?)));
-    rendered.chain([Ok((recipe.to_owned(), text.to_owned()))]).collect()
+    let values: BTreeMap<&str, Value> = values.into_iter().map(|(name, it)| (name, it.as_str().into())).collect();
+    engine.render_named_str("template", text, Value::from(values))
 }
 
 /// Returns the change for each file that a newer template modified, added or removed.

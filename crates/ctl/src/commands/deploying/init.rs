@@ -1,8 +1,12 @@
-//! `ekiden init`: creates an app file from scratch, a Compose file or a template.
+//! `ekiden init`: creates an app file from a project's source, a Compose file or a template.
 
+mod app_file;
 mod compose;
 mod dockerfile;
+mod dockerignore;
+mod procfile;
 pub(crate) mod project;
+mod stack;
 mod starter;
 mod template;
 
@@ -19,13 +23,12 @@ use std::io::{ErrorKind, Write as _};
 use std::path::Path;
 use template::TemplateOptions;
 
-/// Create a commented app file, import a Compose file, or generate a project with source code, Dockerfile, app file and
-/// CI configuration.
+/// Create the app file and Dockerfile of this project, import a Compose file, or generate a new project.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Init {
-    /// The app ID, such as `web` or `/demo/web`, or with --template the target directory [default: this directory's
-    /// name]
+    /// The project's name [default: this directory's name]. With a slash or with --image: the app's ID, such as
+    /// `/demo/web`. With --template: the target directory
     #[arg(value_name = "ID|DIR")]
     id: Option<String>,
     #[command(flatten)]
@@ -34,7 +37,7 @@ pub struct Init {
     compose: Compose,
     #[command(flatten)]
     folder: TemplateOptions,
-    /// The app name for a template, or the project name for a Compose file [default: the directory's name]
+    /// The project's name [default: the directory's name]
     #[arg(long)]
     name: Option<String>,
     /// The app file to write; `-` prints to stdout
@@ -43,16 +46,18 @@ pub struct Init {
     /// Print the result without writing any files
     #[arg(long)]
     dry_run: bool,
-    /// Overwrite existing files
+    /// Overwrite the app file, or a template's files
     #[arg(long)]
     force: bool,
 }
 
 const AFTER_HELP: &str = "\
-If this directory has a Dockerfile, the port and health check are read from it. Without --image, the app file \
-builds it.
+If this directory has no Dockerfile, one is written for a Python, Node.js, Go, Ruby or static project, with a \
+.dockerignore. An existing Dockerfile is kept, and the port and health check are read from it. Each process type of a \
+Procfile becomes an app, and its `release` becomes the release command.
 
-  ekiden init web --image nginx --port 80
+  ekiden init
+  ekiden init --image nginx --port 80
   ekiden init --from compose.yaml
   ekiden init --template backend hello
 
@@ -62,17 +67,42 @@ get Git-style markers.";
 impl Init {
     pub(crate) fn run(&self, session: &mut Session<'_>) -> Result<()> {
         if let Some(from) = &self.compose.from {
-            return self.compose.run(from, self, session);
+            return self.import(from, session);
         }
         if self.folder.is_wanted() {
             return self.folder.run(self, session);
         }
-        self.begin.run(self, session)
+        self.begin.run(self, None, session)
+    }
+
+    fn import(&self, from: &str, session: &mut Session<'_>) -> Result<()> {
+        if from.rsplit(['/', '\\']).next().is_some_and(|it| it.to_ascii_lowercase().starts_with("procfile")) {
+            return self.begin.run(self, Some(from), session);
+        }
+        if file::is_env_file(from) {
+            let err = Error::new(Kind::Usage, format!("{from} has variables, not apps"));
+            return Err(err.hint(format!("run `ekiden init`, then `ekiden config import {}`", text::shell_path(from))));
+        }
+        if self.id.is_some() || self.begin.is_customized() {
+            let err = Error::new(Kind::Usage, "an ID, --image, --port and --health do not apply to a Compose file");
+            return Err(err.hint("remove them; `--name` sets the project's name"));
+        }
+        self.compose.run(from, self, session)
+    }
+
+    fn has_default_name(&self) -> bool {
+        file::DEFAULT_NAMES.contains(&self.file.as_str())
+    }
+
+    /// Fails if the app file exists and must not be overwritten.
+    fn check_writable(&self, session: &Session<'_>) -> Result<()> {
+        let is_kept = !self.force && !self.dry_run && self.file != "-" && session.path(&self.file).exists();
+        if is_kept { Err(already_exists(&self.file)) } else { Ok(()) }
     }
 
     /// Returns the command that deploys the app file.
     fn deploy_command(&self) -> String {
-        if file::DEFAULT_NAMES.contains(&self.file.as_str()) {
+        if self.has_default_name() {
             return "ekiden deploy --wait".to_owned();
         }
         format!("ekiden deploy {} --wait", text::shell_path(&self.file))
@@ -98,9 +128,11 @@ fn write(path: &Path, name: &str, text: &str, force: bool) -> Result<()> {
     options.write(true).create(true).create_new(!force).truncate(force);
     let written = options.open(path).and_then(|mut it| it.write_all(text.as_bytes()));
     written.map_err(|err| match err.kind() {
-        ErrorKind::AlreadyExists => {
-            Error::new(Kind::Locked, format!("{name} already exists")).hint("use `--force` to overwrite it")
-        }
+        ErrorKind::AlreadyExists => already_exists(name),
         _ => Error::new(Kind::Unexpected, format!("cannot write {name}: {err}")),
     })
+}
+
+fn already_exists(name: &str) -> Error {
+    Error::new(Kind::Locked, format!("{name} already exists")).hint("use `--force` to overwrite it")
 }

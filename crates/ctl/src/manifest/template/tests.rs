@@ -3,7 +3,7 @@
 use super::*;
 
 fn template_options(template: Template, ci: Ci) -> ProjectSpec {
-    ProjectSpec { template, name: "hello".to_owned(), ci }
+    ProjectSpec { template, name: "hello".to_owned(), ci, has_project: true }
 }
 
 #[test]
@@ -26,11 +26,18 @@ fn every_template_renders_a_valid_app() {
                     appfile::read(&files["ekiden.yaml"], &appfile::Overrides { environment, ..Default::default() });
                 assert_eq!(faults, []);
                 assert_eq!(apps.iter().flat_map(appfile::check).collect::<Vec<_>>(), []);
-                assert_eq!(apps[0].id, "/hello");
+                assert_eq!(apps[0].id, if *template == Template::Worker { "/hello/worker" } else { "/hello/web" });
                 assert!(apps[0].definition.get("healthChecks").is_some());
             }
         }
     }
+}
+
+#[test]
+fn project_of_an_earlier_release_keeps_its_app_id() {
+    let spec = serde_json::from_str(r#"{ "template": "backend", "name": "hello", "ci": "github" }"#).unwrap();
+    let (apps, _) = appfile::read(&render(&spec).unwrap()["ekiden.yaml"], &appfile::Overrides::default());
+    assert_eq!(apps[0].id, "/hello");
 }
 
 fn files(of: &[(&str, &str)]) -> BTreeMap<String, String> {

@@ -184,7 +184,7 @@ async fn init_does_not_overwrite_app_file() {
         "-- stderr\nwrote ekiden.yaml; deploy it with `ekiden deploy --wait`\n-- exit 0\n",
     );
     let text = fs::read_to_string(dir.path().join("ekiden.yaml")).unwrap();
-    assert!(text.contains("ports: { http: 3000 }") && text.contains("# run: [\"node\", \"a.js\"]"), "{text}");
+    assert!(text.contains("ports: { http: { port: 3000, host: 0 } }"), "{text}");
     check(&user.run("", "validate").await, "-- stderr\n✓ ekiden.yaml  1 app: /demo/web\n-- exit 0\n");
     check(
         &user.run("", "init").await,

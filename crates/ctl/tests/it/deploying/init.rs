@@ -1,6 +1,7 @@
 //! Tests of `ekiden init` with a Compose file and with a template.
 
 mod compose_files;
+mod projects;
 
 use crate::fake::wire::*;
 use crate::fake::{FakeServer, User, check, check_started};
@@ -109,7 +110,7 @@ wrote 7 files; README.md describes them. To run the app:
     );
     check(
         &user.run("", "validate hello/ekiden.yaml").await,
-        "-- stderr\n✓ hello/ekiden.yaml  1 app: /hello\na deploy would build /hello from `hello`, without a registry\n-- exit 0\n",
+        "-- stderr\n✓ hello/ekiden.yaml  1 app: /hello/worker\na deploy would build /hello/worker from `hello`, without a registry\n-- exit 0\n",
     );
     check(&user.run("", "init --update hello").await, "-- stderr\nalready up to date\n-- exit 0\n");
 

@@ -12,8 +12,8 @@ use clap::Args;
 /// The options for importing a Compose file.
 #[derive(Clone, Debug, Default, Args)]
 pub(super) struct Compose {
-    /// Import this Compose file and report the keys that behave differently
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["id", "image", "port", "health"])]
+    /// Import this Procfile, or this Compose file and report the keys that behave differently
+    #[arg(long, value_name = "FILE")]
     pub(super) from: Option<String>,
     #[command(flatten)]
     options: ComposeOptions,

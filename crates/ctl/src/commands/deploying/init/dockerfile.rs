@@ -3,12 +3,8 @@
 /// The settings of the Dockerfile's final stage.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Dockerfile {
-    /// The build context, relative to the app file. `None` if there is no Dockerfile.
-    pub(super) context: Option<String>,
     /// The first exposed port.
     pub(super) port: Option<u16>,
-    /// `CMD`, as a shell command or a JSON list.
-    pub(super) command: Option<String>,
     /// The `HEALTHCHECK` command.
     pub(super) health: Option<String>,
 }
@@ -28,7 +24,6 @@ impl Dockerfile {
                     let first = rest.split_whitespace().next().and_then(|it| it.split('/').next()?.parse().ok());
                     read.port = read.port.or(first);
                 }
-                "CMD" => read.command = Some(rest.to_owned()),
                 "HEALTHCHECK" => {
                     let command = rest.split_once("CMD").map(|it| it.1.trim());
                     // The exec form is not a shell command.
@@ -62,7 +57,6 @@ CMD [\"/serve\", \\
 ";
         let read = Dockerfile::read(text);
         assert_eq!(read.port, Some(8080));
-        assert_eq!(read.command.as_deref(), Some("[\"/serve\",    \"--port\", \"8080\"]"));
         assert_eq!(read.health.as_deref(), Some("curl -f localhost:8080 || exit 1"));
         assert_eq!(Dockerfile::read("FROM scratch\nEXPOSE $PORT\n"), Dockerfile::default());
     }

@@ -1,16 +1,22 @@
-//! Generates a starter app file from the flags and the Dockerfile.
+//! Creates the app file of a project from its source, Procfile and Dockerfile, and the Dockerfile if it has none.
 
-use super::{Init, dockerfile::Dockerfile};
+use super::app_file::{App, AppFile, Health};
+use super::dockerfile::Dockerfile;
+use super::procfile::{self, Procfile};
+use super::stack::{GENERATED, Stack, Tree};
+use super::{Init, dockerignore};
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
+use crate::manifest::file;
+use crate::output::table::Tone;
 use crate::text::{self, input};
 use clap::Args;
-use std::fmt::Write as _;
+use std::fs::File;
 
 /// The options for a starter app file.
 #[derive(Clone, Debug, Default, Args)]
 pub(super) struct StarterOptions {
-    /// The container image
+    /// Run this image instead of building the project
     #[arg(long)]
     image: Option<String>,
     /// The port that the app listens on; `0` for none
@@ -24,102 +30,212 @@ pub(super) struct StarterOptions {
     instances: u32,
 }
 
+/// What the directory reveals about the project.
+struct Project {
+    procfile: Procfile,
+    dockerfile: Dockerfile,
+    has_dockerfile: bool,
+    /// `None` for an image, and for the user's own Dockerfile.
+    stack: Option<Stack>,
+}
+
+/// Where the apps go.
+struct Names {
+    project: Option<String>,
+    /// The name of the first app, if the user chose it.
+    app: Option<String>,
+    host: String,
+}
+
 /// The usual ports of mail, DNS, databases, caches and message brokers, which get no `ingress`.
 const NON_HTTP_PORTS: [u16; 12] = [22, 25, 53, 1433, 1883, 3306, 4222, 5432, 5672, 6379, 11_211, 27_017];
+
+/// Process types that are run by hand, and so get no instances.
+const ONE_OFF_TYPES: [&str; 5] = ["console", "rake", "shell", "test", "migrate"];
 
 /// Compose's default file names.
 const COMPOSE_FILES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
 
+const DEFAULT_PORT: u16 = 8080;
+
 impl StarterOptions {
-    pub(super) fn run(&self, init: &Init, session: &mut Session<'_>) -> Result<()> {
-        let dockerfile = match std::fs::File::open(session.path("Dockerfile")).and_then(input::read) {
-            Ok(bytes) => {
-                let context = Some(init.working_dir_from_file(session));
-                Dockerfile { context, ..Dockerfile::read(&input::decode(&bytes).text) }
+    /// Returns whether an option was given that only a starter app file has.
+    pub(super) const fn is_customized(&self) -> bool {
+        self.image.is_some() || self.port.is_some() || self.health.is_some()
+    }
+
+    /// Writes the files. `procfile` is the file that `--from` names.
+    pub(super) fn run(&self, init: &Init, procfile: Option<&str>, session: &mut Session<'_>) -> Result<()> {
+        init.check_writable(session)?;
+        let project = self.inspect(session, procfile)?;
+        let mut notes = project.stack.as_ref().map(|it| it.notes.clone()).unwrap_or_default();
+        let app_file = self.app_file(&project, self.names(init, session)?, init, session, &mut notes);
+        let mut files = Vec::new();
+        if let (Some(stack), Some(first)) =
+            (project.stack.as_ref().filter(|_| !project.has_dockerfile), app_file.apps.first())
+        {
+            let command = first.run.clone().or_else(|| Some(stack.command(stack.web.as_ref()?, true)));
+            files.extend(dockerignore::ignore_file(session, stack)?);
+            let text = stack.dockerfile(&command.unwrap_or_default(), first.port.unwrap_or(stack.port))?;
+            files.push(("Dockerfile", text));
+        } else if self.image.is_none() && dockerignore::exposes_env_file(session)? {
+            notes.push("the Dockerfile can copy .env into the image; add `.env` to .dockerignore".to_owned());
+        }
+        if !init.save(session, &app_file.text())? {
+            for (name, text) in files {
+                session.note(&format!("would also write {name}:"));
+                text.lines().for_each(|line| session.note(&format!("  | {line}")));
             }
-            Err(_) => Dockerfile::default(),
-        };
-        let id = match &init.id {
-            Some(id) => text::app_id(id),
-            None => format!("/{}", app_name_from_dir(session, "")?),
-        };
-        if !init.save(session, &self.write(&id, &dockerfile))? {
             return Ok(());
         }
+        for (name, text) in &files {
+            let did = if session.path(name).exists() { "added lines to" } else { "wrote" };
+            super::write(&session.path(name), name, text, *name != "Dockerfile")?;
+            let purpose =
+                project.stack.as_ref().filter(|_| *name == "Dockerfile").map(|it| format!(" for {}", it.name));
+            session.note(&format!("{did} {name}{}", purpose.unwrap_or_default()));
+        }
         session.note(&format!("wrote {}; deploy it with `{}`", init.file, init.deploy_command()));
-        if self.image.is_none() && dockerfile.context.is_some() {
-            session.note(
-                "it builds the Dockerfile; for a cluster other than `ekiden dev`, also set `image` to a registry",
-            );
-        } else if self.image.is_none() {
-            session.note("the image is a placeholder; replace it with your own");
+        for note in notes {
+            session.note_toned("! ", Tone::Busy, &note);
         }
-        if let Some(file) = COMPOSE_FILES.into_iter().find(|it| session.path(it).exists()) {
-            session.note(&format!("to import {file} instead, run `ekiden init --from {file} --force`"));
-        }
+        self.print_next_steps(init, project.stack.as_ref(), session);
         Ok(())
     }
 
-    fn write(&self, id: &str, dockerfile: &Dockerfile) -> String {
-        let (group, name) = id.rsplit_once('/').unwrap_or(("", id));
-        let port = self.port.or(dockerfile.port).unwrap_or(8080);
-        let image = self.image.clone().unwrap_or_else(|| format!("registry.example/{name}:1"));
-        let mut text = String::from(HEAD);
-        if !group.is_empty() {
-            writeln!(
-                text,
-                "# The group that contains the apps. This app's ID is {id}.\nproject: {}\n",
-                group.trim_start_matches('/')
-            )
-            .expect("writing to a String cannot fail");
-        }
-        let mut line = |line: &str| {
-            text.push_str(line);
-            text.push('\n');
+    fn inspect(&self, session: &Session<'_>, named: Option<&str>) -> Result<Project> {
+        // A Procfile describes the source in this directory, which an image may have nothing to do with.
+        let found = (self.image.is_none() && session.path("Procfile").is_file()).then_some("Procfile");
+        let procfile = match named.or(found) {
+            Some(name) => {
+                let text = file::read_file(session, name)?;
+                Procfile::parse(&text).map_err(|fault| Error::in_file(name, &text, &[fault]))?
+            }
+            None => Procfile::default(),
         };
-        line("apps:");
-        line(&format!("  {name}:"));
-        if let (None, Some(context)) = (&self.image, &dockerfile.context) {
-            line("    # `ekiden deploy` builds this directory with Docker.");
-            line(&format!("    build: {}", quoted(context)));
-            line("    # A registry to push the image to. Without one, it is uploaded to the cluster.");
-            line(&format!("    # image: registry.example/{name}"));
-        } else {
-            line(&format!("    image: {}", quoted(&image)));
+        let has_dockerfile = session.path("Dockerfile").symlink_metadata().is_ok();
+        let mut text = String::new();
+        if has_dockerfile {
+            let bytes = File::open(session.path("Dockerfile")).and_then(input::read);
+            text = input::decode(&bytes.map_err(|err| file::unreadable("Dockerfile", &err))?).text;
         }
-        line("    # Overrides the image's command: a shell command or a list of arguments.");
-        let own = dockerfile.command.as_deref().unwrap_or("[\"serve\", \"--verbose\"]");
-        line(&format!("    # run: {}", if own.starts_with('[') { own.to_owned() } else { quoted(own) }));
-        line(&format!("    instances: {}", self.instances));
-        line("    # Per instance: a CPU share and a memory limit.");
-        line("    cpus: 0.1");
-        line("    mem: 128MiB");
-        if port > 0 {
-            line(
-                "    # Container ports, by name. Host ports are assigned automatically and published in Consul \
-                     and PORT0.",
-            );
-            line(&format!("    ports: {{ http: {port} }}"));
-            if !NON_HTTP_PORTS.contains(&port) {
-                let host: Vec<&str> = id.rsplit('/').filter(|it| !it.is_empty()).collect();
-                line("    # The app's public host name. A name under .localhost works with `ekiden dev`.");
-                line(&format!("    ingress: {}.localhost", host.join(".")));
-            }
-            line("    # An instance is healthy and discoverable while this check passes.");
-            match (&self.health, &dockerfile.health) {
-                (Some(path), _) => {
-                    line(&format!("    health: {{ http: {}, interval: 10s, grace: 30s }}", quoted(path)));
-                }
-                (None, Some(command)) => {
-                    line(&format!("    health: {{ command: {}, interval: 10s }}", quoted(command)));
-                }
-                (None, None) => line("    health: { tcp: http, interval: 10s, grace: 30s }  # or { http: /healthz }"),
-            }
+        let mut project = Project { procfile, dockerfile: Dockerfile::read(&text), has_dockerfile, stack: None };
+        if self.image.is_none() && (!has_dockerfile || text.starts_with(GENERATED)) {
+            project.stack = Stack::detect(&Tree(session.path(".")), &project.procfile)?;
         }
-        line("    env:");
-        line("      LOG_LEVEL: info");
-        text.push_str(TAIL);
-        text
+        let is_buildable = has_dockerfile || self.image.is_some();
+        match &project.stack {
+            Some(stack) if stack.is_static => project.procfile = Procfile::default(),
+            _ if is_buildable => {}
+            None => return Err(unknown_project(session)),
+            Some(stack) if stack.web.is_none() && project.procfile.main_command().is_none() => {
+                let what = format!("cannot tell which command starts this {} project", stack.name);
+                let hint = "write it in a file named Procfile, as `web: COMMAND`, and make it listen on $PORT";
+                return Err(Error::new(Kind::Usage, what).hint(hint));
+            }
+            Some(_) => {}
+        }
+        Ok(project)
+    }
+
+    fn names(&self, init: &Init, session: &Session<'_>) -> Result<Names> {
+        let id = match (&init.id, &init.name) {
+            (Some(id), _) if id.contains('/') || self.image.is_some() => text::app_id(id),
+            (Some(project), _) | (None, Some(project)) => format!("{}/", text::app_id(project)),
+            (None, None) => format!("/{}/", app_name_from_dir(session, "")?),
+        };
+        let (project, app) = id.rsplit_once('/').unwrap_or_default();
+        if wire::definition::secret_path(id.trim_end_matches('/')).is_err() {
+            let err = Error::new(Kind::Usage, format!("`{}` is not a valid name", id.trim_matches('/')));
+            return Err(err.hint("use up to 63 lowercase letters, digits and dashes, as in `ekiden init my-shop`"));
+        }
+        let labels: Vec<&str> = id.rsplit('/').filter(|it| !it.is_empty()).collect();
+        let some = |name: &str| (!name.is_empty()).then(|| name.trim_start_matches('/').to_owned());
+        Ok(Names { project: some(project), app: some(app), host: format!("{}.localhost", labels.join(".")) })
+    }
+
+    fn app_file(
+        &self,
+        project: &Project,
+        names: Names,
+        init: &Init,
+        session: &Session<'_>,
+        notes: &mut Vec<String>,
+    ) -> AppFile {
+        let Project { procfile, stack, .. } = project;
+        let stack = stack.as_ref();
+        let mut run = |name: &str, typed: &str| {
+            let command = stack.map_or_else(|| typed.to_owned(), |it| it.command(typed, name == "web"));
+            procfile::with_exec(&command).unwrap_or_else(|| {
+                notes.push(format!("`{name}` runs under a shell that does not pass on SIGTERM; simplify its `run`"));
+                command
+            })
+        };
+        let mut apps = Vec::new();
+        if procfile.web.is_some() || procfile.workers.is_empty() {
+            apps.push(App { run: procfile.web.as_ref().map(|it| run("web", it)), ..self.main_app(project, &names) });
+        }
+        for (name, command) in &procfile.workers {
+            let instances = u32::from(!ONE_OFF_TYPES.contains(&name.as_str()));
+            let prefix = names.app.as_ref().filter(|_| !apps.is_empty()).map(|it| format!("{it}-"));
+            let own = names.app.clone().filter(|_| apps.is_empty());
+            let full_name = own.unwrap_or_else(|| prefix.unwrap_or_default() + name);
+            apps.push(App { name: full_name, run: Some(run(name, command)), instances, ..App::default() });
+        }
+        let is_static = stack.is_some_and(|it| it.is_static);
+        // A Procfile's author has decided whether a release migrates the database.
+        let migration = stack.and_then(|it| it.release.clone()).filter(|_| procfile.main_command().is_none());
+        AppFile {
+            project: names.project,
+            image: self.image.clone(),
+            context: init.working_dir_from_file(session),
+            mem: if is_static || self.image.is_some() { "128MiB" } else { "512MiB" },
+            has_init: !is_static && (stack.is_some() || procfile.main_command().is_some()),
+            database: stack.and_then(|it| it.database).unwrap_or("postgres"),
+            env: stack.and_then(|it| it.hosts_variable.clone()).map(|it| (it, names.host)).into_iter().collect(),
+            apps,
+            release: procfile.release.clone().or(migration),
+        }
+    }
+
+    fn main_app(&self, project: &Project, names: &Names) -> App {
+        let usual = project.stack.as_ref().map(|it| it.port);
+        let port = Some(self.port.or(project.dockerfile.port).or(usual).unwrap_or(DEFAULT_PORT)).filter(|it| *it > 0);
+        let is_web = port.is_some_and(|it| !NON_HTTP_PORTS.contains(&it));
+        let health = match (&self.health, &project.dockerfile.health) {
+            (Some(path), _) => Health::Path(path.clone()),
+            (None, Some(command)) => Health::Command(command.clone()),
+            (None, None) => Health::Port,
+        };
+        App {
+            name: names.app.clone().unwrap_or_else(|| if is_web { "web" } else { "app" }.to_owned()),
+            run: None,
+            instances: self.instances,
+            port,
+            // Scripts that name an app and its image look up its port on the node.
+            is_published: names.app.is_some() && self.image.is_some(),
+            host: is_web.then(|| names.host.clone()),
+            health,
+        }
+    }
+
+    fn print_next_steps(&self, init: &Init, stack: Option<&Stack>, session: &mut Session<'_>) {
+        let option =
+            if init.has_default_name() { String::new() } else { format!(" --file {}", text::shell_path(&init.file)) };
+        if stack.is_some_and(|it| it.database.is_some()) {
+            session.note(&format!("to give the app a database, first uncomment `use` in {}", init.file));
+        }
+        if let Some(name) = stack.and_then(|it| it.key_variable.as_ref()) {
+            session.note(&format!(
+                "the app reads {name}; first set it with `ekiden config set --generate {name}{option}`"
+            ));
+        }
+        if self.image.is_none() && !stack.is_some_and(|it| it.is_static) && session.path(".env").is_file() {
+            session.note(&format!("to give the app the variables in .env, run `ekiden config import .env{option}`"));
+        }
+        if let Some(file) = compose_file(session) {
+            session.note(&format!("to import {file} instead, run `ekiden init --from {file} --force`"));
+        }
     }
 }
 
@@ -131,66 +247,24 @@ pub(super) fn app_name_from_dir(session: &Session<'_>, dir: &str) -> Result<Stri
     let name = name.trim_matches('-');
     if name.is_empty() {
         let err = Error::new(Kind::Usage, "cannot derive an app name from this directory's name");
-        return Err(err.hint("specify one, as in `ekiden init web`"));
+        return Err(err.hint("specify one, as in `ekiden init shop`"));
     }
     Ok(name.to_owned())
 }
 
-const HEAD: &str = "\
-# An Ekiden app file. Deploy it with `ekiden deploy` and check it with `ekiden validate`.
-# `ekiden help app-file` lists all keys. Marathon's app fields work here too.
-
-";
-
-const TAIL: &str = "    # Keep half of the instances healthy during an update, and roll back if it fails.
-    # update: { minHealthy: 50%, autoRollback: true }
-    # place: { spread: hostname }
-    # volumes: { data: { path: /data, size: 1GiB } }
-
-# Per-environment overrides: `ekiden deploy --env production`.
-# environments:
-#   production: { apps: { NAME: { instances: 3 } } }
-";
-
-/// Quotes a string for one line of YAML, if needed.
-fn quoted(text: &str) -> String {
-    let is_plain = |it: char| it.is_ascii_alphanumeric() || matches!(it, '/' | '.' | '-' | '_' | ':' | '@');
-    let is_plain =
-        !text.is_empty() && text.chars().all(is_plain) && !text.ends_with(':') && !text.starts_with(['-', '@', ':']);
-    if is_plain { text.to_owned() } else { serde_json::Value::from(text).to_string() }
+fn compose_file(session: &Session<'_>) -> Option<&'static str> {
+    COMPOSE_FILES.into_iter().find(|it| session.path(it).exists())
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use appfile::Overrides;
-
-    #[test]
-    fn generated_file_is_valid_with_examples_uncommented() {
-        let init = StarterOptions { instances: 2, ..StarterOptions::default() };
-        let dockerfile = Dockerfile::read(
-            "FROM x\nEXPOSE 3000/tcp\nHEALTHCHECK CMD curl -f \"localhost\"\nCMD [\"node\", \"a.js\"]\n",
-        );
-        for (init, dockerfile) in [
-            (init.clone(), Dockerfile::default()),
-            (init.clone(), dockerfile),
-            (
-                StarterOptions { port: Some(0), image: Some("a:5000/b:1-c".to_owned()), ..init.clone() },
-                Dockerfile::default(),
-            ),
-            (StarterOptions { health: Some("/ok?a={b,c}".to_owned()), ..init }, Dockerfile::default()),
-        ] {
-            let text = init.write("/demo/web", &dockerfile);
-            let spoken = text.replace("    # run:", "    run:").replace("    # update:", "    update:");
-            let spoken = spoken.replace("    # place:", "    place:").replace("    # volumes:", "    volumes:");
-            let spoken = spoken.replace("# environments:", "environments:").replace("#   production:", "  production:");
-            let requested = Overrides { environment: Some("production".to_owned()), ..Overrides::default() };
-            for (text, requested) in [(&text, Overrides::default()), (&spoken.replace("NAME", "web"), requested)] {
-                let (apps, faults) = appfile::read(text, &requested);
-                assert_eq!(faults, [], "{text}");
-                assert_eq!(apps[0].id, "/demo/web");
-                assert_eq!(appfile::check(&apps[0]), [], "{text}");
-            }
+fn unknown_project(session: &Session<'_>) -> Error {
+    let err = Error::new(Kind::Usage, "this directory has no Dockerfile, and no project that Ekiden can write one for")
+        .detail("looked for requirements.txt, pyproject.toml, package.json, go.mod, Gemfile and a static index.html");
+    err.hint(match compose_file(session) {
+        Some(file) => format!("import {file} with `ekiden init --from {file}`"),
+        None => {
+            "add a Dockerfile, run an image with `ekiden init --image nginx --port 80`, or start a new project with \
+                 `ekiden init --template backend NAME`"
+                .to_owned()
         }
-    }
+    })
 }

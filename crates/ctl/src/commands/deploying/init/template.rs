@@ -47,8 +47,12 @@ impl TemplateOptions {
             }
             None => starter::app_name_from_dir(session, dir)?,
         };
-        let requested =
-            ProjectSpec { template: self.template.unwrap_or(Template::Backend), name, ci: self.ci.unwrap_or_default() };
+        let requested = ProjectSpec {
+            template: self.template.unwrap_or(Template::Backend),
+            name,
+            ci: self.ci.unwrap_or_default(),
+            has_project: true,
+        };
         let mut files = render(&requested)?;
         files.insert(LOCK_FILE.to_owned(), lock(&requested, &files)?);
         if init.dry_run {
@@ -83,6 +87,7 @@ impl TemplateOptions {
             template: self.template.unwrap_or(made.wish.template),
             name: init.name.clone().unwrap_or(made.wish.name),
             ci: self.ci.unwrap_or(made.wish.ci),
+            has_project: made.wish.has_project,
         };
         let newer = render(&requested)?;
         let changes = template::update(&made.files, &newer, |name| read(path, name));

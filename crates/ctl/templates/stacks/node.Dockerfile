@@ -1,0 +1,3 @@
+ENV PORT=[= port =]
+EXPOSE [= port =]
+CMD [= command =]
