@@ -3,7 +3,7 @@
 //! | Module | Purpose |
 //! |---|---|
 //! | `yaml`, `scalar` | parse the text into a tree |
-//! | `interpolate`, `dotenv`, `variables` | expand `${NAME:-x}` and read env files |
+//! | `interpolate`, `dotenv`, `env_file`, `variables` | expand `${NAME:-x}` and read env files |
 //! | `environment`, `secrets` | decide which values become secrets |
 //! | `extend` | resolves `extends` |
 //! | `service` | converts each key, with `build`, `process`, `privileges`, `network`, `ports`, `routes`, `health`, `mounts` and `deploy` |
@@ -19,6 +19,7 @@ mod build;
 mod data_directories;
 mod deploy;
 mod dotenv;
+mod env_file;
 mod environment;
 mod expansion_limits;
 mod extend;
@@ -46,6 +47,7 @@ mod words;
 mod write;
 mod yaml;
 
+pub use env_file::{EnvFile, EnvValue, is_confidential};
 pub use forms::relative_path;
 pub use log::{KeyOutcome, Remark};
 pub use secrets::{Secret, SecretSource};

@@ -15,7 +15,7 @@ mod short_names;
 use crate::client::session::Session;
 use crate::error::Result;
 use admin::{cluster, node, server};
-use apps::{app, cert, data, group, image, job, pod, queue, route, run, secret, service, task, volume};
+use apps::{app, cert, config, data, group, image, job, pod, queue, route, run, secret, service, task, volume};
 use auth::context;
 use delivery::{env, perf, preview, release};
 use deploying::{
@@ -51,7 +51,7 @@ pub enum CliCommand {
     Unlock(unlock::Unlock),
     /// List locks and pins
     Locks(locks::Locks),
-    /// Create an app file or a project from a template
+    /// Create the app file and Dockerfile of a project
     Init(init::Init),
     /// Validate app files without a cluster
     Validate(validate::Validate),
@@ -144,6 +144,9 @@ pub enum CliCommand {
     /// List the public addresses of apps, and the gateways
     #[command(subcommand)]
     Route(route::Route),
+    /// Set the variables and secrets of apps
+    #[command(subcommand)]
+    Config(config::Config),
     /// Manage secrets
     #[command(subcommand)]
     Secret(secret::Secret),
@@ -223,6 +226,7 @@ pub(crate) async fn run(command: &CliCommand, program: &clap::Command, session: 
         CliCommand::Server(it) => it.run(session).await,
         CliCommand::Cert(it) => it.run(session).await,
         CliCommand::Route(it) => it.run(session).await,
+        CliCommand::Config(it) => it.run(session).await,
         CliCommand::Secret(it) => it.run(session).await,
         CliCommand::Service(it) => it.run(session).await,
         CliCommand::Data(it) => it.run(session).await,

@@ -299,6 +299,8 @@ mod tests {
             "release diff before",
             "release diff after",
             "preview swap images",
+            "config set assignments",
+            "config unset variables",
             "service connect arguments",
             "context add servers",
             "perf compare parent",

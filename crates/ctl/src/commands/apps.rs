@@ -2,6 +2,7 @@
 
 pub(crate) mod app;
 pub(crate) mod cert;
+pub(crate) mod config;
 pub(crate) mod data;
 pub(crate) mod delay;
 pub(crate) mod group;

@@ -2,6 +2,7 @@
 
 pub(crate) mod app;
 pub(crate) mod certificates;
+mod config;
 pub(crate) mod cost;
 mod data;
 pub(crate) mod group;

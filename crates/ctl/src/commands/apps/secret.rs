@@ -10,7 +10,7 @@ mod secrets_file;
 mod set;
 mod versions;
 
-pub(super) use set::report_set;
+pub(super) use set::{read_stdin, report_set};
 
 use crate::client::session::Session;
 use crate::error::Result;
@@ -22,7 +22,7 @@ use clap::Subcommand;
 pub enum Secret {
     /// Set a secret's value from stdin or a file
     Set(set::Set),
-    /// Set the secrets of a Compose project from its .env, env files and secret files
+    /// Set the secrets of a Compose project, or those in a .env file
     Import(import::Import),
     /// List secrets and the apps that use them
     #[command(alias = "ls")]

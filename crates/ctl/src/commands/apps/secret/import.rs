@@ -3,6 +3,7 @@
 use super::path;
 use crate::client::remote::Request;
 use crate::client::session::Session;
+use crate::commands::apps::config;
 use crate::commands::deploying::init::project::{ComposeOptions, ComposeProject};
 use crate::error::{Error, Kind, Result};
 use crate::manifest::file;
@@ -19,11 +20,11 @@ use std::fs::File;
 use wire::definition::SECRET_BYTES_MAX;
 use wire::v3;
 
-/// Set the secrets of a Compose project from its .env, env files and secret files.
+/// Set the secrets of a Compose project from its .env, env files and secret files, or those in a .env file.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Import {
-    /// The Compose file
+    /// The Compose file, or a .env file
     #[arg(long, value_name = "FILE")]
     from: String,
     /// The project name [default: the same as for `ekiden init --from`]
@@ -38,7 +39,9 @@ pub struct Import {
 
 const AFTER_HELP: &str = "\
 Sets the secrets that `ekiden init --from` refers to in the app file. Pass the same options to both commands. Values are read \
-as Compose reads them, and are never printed. Running apps get a new value when they are next deployed or restarted.";
+as Compose reads them, and are never printed. Running apps get a new value when they are next deployed or restarted.
+
+With a .env file, this is the same as `ekiden config import --secret --no-deploy FILE`.";
 
 /// A secret with its path and, if the project has one, its value.
 struct Planned<'a> {
@@ -49,6 +52,9 @@ struct Planned<'a> {
 
 impl Import {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        if file::is_env_file(&self.from) {
+            return config::Import::of_secrets(&self.from, self.dry_run).run(session).await;
+        }
         let project =
             ComposeProject { file: &self.from, name: self.name.as_deref(), app_file: "-", options: &self.options };
         let import = project.load(session)?;

@@ -3,6 +3,7 @@
 use super::path;
 use crate::client::remote::Request;
 use crate::client::session::Session;
+use crate::commands::apps::config;
 use crate::commands::change::{self, Accepted, Wait};
 use crate::error::{Error, Kind, Result};
 use crate::manifest::file;
@@ -37,10 +38,18 @@ pub struct Set {
 
 const AFTER_HELP: &str = "\
 One trailing line break (LF or CR LF) is removed from stdin. All instances of an app use the value that was current \
-when the app was last deployed or restarted.";
+when the app was last deployed or restarted.
+
+To give an app a secret variable in one step, run `ekiden config set --secret NAME`. To use a secret that you set \
+here, declare it in the app, and pass it as a variable or as a file:
+
+  secrets: { key: { source: shop/api-key } }
+  env: { API_KEY: { secret: key } }
+  volumes: { key: { path: /run/secrets/key, secret: key } }";
 
 impl Set {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        check_path(&self.id)?;
         let value = self.read(session)?;
         let body = json!({ "base64": STANDARD.encode(value), "restart": self.restart }).to_string();
         let request = Request::put(path(&self.id), body).with_flag("force", self.force);
@@ -57,8 +66,19 @@ impl Set {
     }
 }
 
+/// Rejects an invalid path before the value is read. The error omits what follows `=`, which would be the value.
+fn check_path(typed: &str) -> Result<()> {
+    let Err(rule) = wire::definition::secret_path(&text::app_id(typed)) else { return Ok(()) };
+    let name = typed.split('=').next().unwrap_or_default();
+    let err = Error::new(Kind::Invalid, format!("cannot set the secret `{name}`: {rule}"));
+    if name.contains('/') || !config::is_variable_name(name) {
+        return Err(err.hint("pass only the path, and the value on stdin"));
+    }
+    Err(err.hint(format!("to give an app this variable as a secret, run `ekiden config set --secret {name}`")))
+}
+
 /// Reads a value from stdin, without one trailing line break.
-pub(super) fn read_stdin(session: &mut Session<'_>, hint_if_empty: &str) -> Result<Vec<u8>> {
+pub(crate) fn read_stdin(session: &mut Session<'_>, hint_if_empty: &str) -> Result<Vec<u8>> {
     if session.is_interactive() {
         session.note("Type the value, then press Enter and Ctrl-D:");
     }

@@ -1,0 +1,82 @@
+//! `ekiden config import`.
+
+use super::selection::Selection;
+use super::update::UpdateOptions;
+use super::variables::{Wanted, is_variable_name};
+use crate::client::session::Session;
+use crate::error::{Error, Kind, Result};
+use crate::manifest::file;
+use crate::output::table::Tone;
+use crate::text::input;
+use appfile::compose::{EnvFile, EnvValue};
+use clap::Args;
+use std::fs::File;
+
+/// Set the variables of a .env file, in the app file and on the running apps.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub struct Import {
+    /// The file with NAME=VALUE lines; `-` reads stdin
+    #[arg(id = "files", value_name = "FILE", default_value = ".env")]
+    source: String,
+    /// Store all values as secrets
+    #[arg(short, long)]
+    secret: bool,
+    #[command(flatten)]
+    update: UpdateOptions,
+}
+
+const AFTER_HELP: &str = "\
+Values that look confidential become secrets, and the others are written to the app file; check with --dry-run. PORT \
+and the variables that `use` provides are skipped. The file is read as Compose reads it, so put a value that has `$` \
+in single quotes.
+
+  heroku config --shell | ekiden config import -";
+
+impl Import {
+    /// Returns `ekiden config import --secret --no-deploy FILE`.
+    pub(crate) fn of_secrets(file: &str, dry_run: bool) -> Self {
+        let update = UpdateOptions { no_deploy: true, dry_run, ..UpdateOptions::default() };
+        Self { source: file.to_owned(), secret: true, update }
+    }
+
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let selection = self.update.selection.select(session, true)?;
+        let (name, bytes) = match self.source.as_str() {
+            "-" => ("stdin", input::read(session.take_stdin())),
+            name => (name, File::open(session.path(name)).and_then(input::read)),
+        };
+        let read = EnvFile::read(name, &bytes.map_err(|err| file::unreadable(name, &err))?);
+        let EnvFile { values, warnings } = read.map_err(|what| Error::new(Kind::Invalid, what))?;
+        // An unset variable would silently shorten a password, and nobody can read a secret to notice.
+        if !warnings.is_empty() {
+            let err = Error::new(Kind::Invalid, format!("cannot import {name}; nothing was changed"));
+            return Err(warnings.into_iter().fold(err, Error::detail));
+        }
+        let wanted: Vec<_> = values.into_iter().filter_map(|it| self.wanted(session, &selection, it)).collect();
+        if wanted.is_empty() {
+            return Err(
+                Error::new(Kind::Invalid, format!("{name} has no variables to set")).hint("write NAME=VALUE lines")
+            );
+        }
+        self.update.apply(session, &selection, wanted, true).await
+    }
+
+    fn wanted(&self, session: &mut Session<'_>, selection: &Selection, it: EnvValue) -> Option<(String, Wanted)> {
+        let EnvValue { name, value, is_confidential } = it;
+        let reason = match name.as_str() {
+            "PORT" => Some("Ekiden sets it to the app's port"),
+            _ if selection.is_from_service(&name) => Some("a service in `use` provides it"),
+            _ if !is_variable_name(&name) => Some("its name is not valid"),
+            _ => None,
+        };
+        if let Some(reason) = reason {
+            session.note_toned("! ", Tone::Busy, &format!("{name} is skipped, because {reason}"));
+            return None;
+        }
+        if ["//localhost", "@localhost", "//127.0.0.1", "@127.0.0.1"].iter().any(|it| value.contains(it)) {
+            session.note_toned("! ", Tone::Busy, &format!("{name} refers to localhost, which is the container itself"));
+        }
+        Some((name, if self.secret || is_confidential { Wanted::Secret(value) } else { Wanted::Plain(value) }))
+    }
+}
