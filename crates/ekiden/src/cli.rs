@@ -2,6 +2,7 @@
 
 #[cfg(any(test, not(target_os = "linux")))]
 mod client_only;
+mod familiar;
 mod help;
 #[cfg(target_os = "linux")]
 mod linux;
@@ -38,14 +39,19 @@ impl Cli {
         words: impl IntoIterator<Item = impl Into<OsString> + Clone>,
     ) -> clap::error::Result<Self> {
         let mut program = help::concise(Self::command());
-        let mut matches = match program.try_get_matches_from_mut(words) {
+        let words: Vec<OsString> = words.into_iter().map(Into::into).collect();
+        let mut matches = match program.try_get_matches_from_mut(&words) {
             Err(err) if is_help_all(&err) => {
                 let all = help::all(&Self::command());
                 // Let clap choose the stream and the colors. Text in a template is not wrapped.
                 let lister = clap::Command::new("ekiden").help_template(all);
                 return Err(lister.try_get_matches_from(["ekiden", "--help"]).err().unwrap_or(err));
             }
-            matches => matches?,
+            Err(err) => {
+                let words: Vec<String> = words.iter().map(|it| it.to_string_lossy().into_owned()).collect();
+                return Err(familiar::redirect(&program, &words, &err).unwrap_or(err));
+            }
+            Ok(matches) => matches,
         };
         Self::from_arg_matches_mut(&mut matches).map_err(|err| err.format(&mut program))
     }
@@ -60,14 +66,14 @@ fn is_help_all(err: &clap::Error) -> bool {
 #[cfg(not(target_os = "linux"))]
 const AFTER_HELP: &str = "\
 To get started, run `ekiden cluster create USER@HOST` for a Linux host, or `ekiden context add` for
-an existing cluster. Then run `ekiden init web --image nginx --port 80` and `ekiden deploy --wait`.
+an existing cluster. Then run `ekiden init` and `ekiden deploy --wait` in your project's directory.
 
 More help: `ekiden help global-options`, `ekiden help app-file`, `ekiden help exit-codes`.";
 
 #[cfg(target_os = "linux")]
 const AFTER_HELP: &str = "\
 To get started, run `ekiden dev --data-dir ~/.ekiden-dev`. Then, in another terminal, run
-`ekiden init web --image nginx --port 80` and `ekiden deploy --wait`.
+`ekiden init` and `ekiden deploy --wait` in your project's directory.
 
 More help: `ekiden help global-options`, `ekiden help app-file`, `ekiden help exit-codes`.";
 
@@ -153,6 +159,11 @@ mod tests {
             ("logs web --times", "logs web --timestamps"),
             ("perf run --app a --child b --for 1m", "perf run --app a --child b --duration 1m"),
             ("logs web -t", "logs web --timestamps"),
+            ("scale web 2", "app scale web 2"),
+            ("restart web", "app restart web"),
+            ("ps", "task list"),
+            ("shell web", "exec web"),
+            ("dashboard", "open"),
         ] {
             assert_eq!(meaning(old), meaning(new));
         }

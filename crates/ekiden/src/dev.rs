@@ -196,7 +196,7 @@ fn welcome(listen: SocketAddr, edge: Option<Edge>, data_dir: &Path) -> String {
          Ekiden is running at {url}\n  \
          web UI        {url}/\n{gateway}  \
          data          {}\n  \
-         deploy        ekiden init web --image nginx --port 80 && ekiden{option} deploy --wait\n  \
+         deploy        ekiden init --image nginx --port 80 && ekiden{option} deploy --wait\n  \
          list apps     ekiden{option} app list\n  \
          Marathon API  curl {url}/v2/apps\n  \
          stop          Ctrl-C; containers keep running\n\n",

@@ -4,14 +4,15 @@ use super::CliCommand;
 use super::admin::cluster::Cluster;
 use super::admin::node::Node;
 use super::admin::{breaker, leader, migrate, orphan, rebalance, snapshot};
-use super::apps::app::App;
+use super::apps::app::{App, Restart, Scale};
 use super::apps::delay::Delay;
 use super::apps::policy;
+use super::apps::task::{self, Task};
 use super::auth::{Auth, audit, login, logout, token, whoami};
 use super::delivery::release::{Release, promote, stats};
-use super::inspect::{doctor, events, runbook};
+use super::inspect::{doctor, events, exec, open, runbook};
 
-/// A released spelling that scripts may still use.
+/// A released spelling that scripts may still use, or the name of the same command in Heroku, Compose or Kubernetes.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum Alias {
     /// Same as `ekiden cluster doctor`
@@ -68,6 +69,21 @@ pub enum Alias {
     /// `ekiden delay reset` is the same as `ekiden app reset-backoff`
     #[command(subcommand, hide = true)]
     Delay(Delay),
+    /// Same as `ekiden app scale`
+    #[command(hide = true)]
+    Scale(Scale),
+    /// Same as `ekiden app restart`
+    #[command(hide = true)]
+    Restart(Restart),
+    /// Same as `ekiden task list`
+    #[command(hide = true)]
+    Ps(task::List),
+    /// Same as `ekiden exec`
+    #[command(hide = true)]
+    Shell(exec::Exec),
+    /// Same as `ekiden open`
+    #[command(hide = true)]
+    Dashboard(open::Open),
 }
 
 impl From<Alias> for CliCommand {
@@ -91,6 +107,11 @@ impl From<Alias> for CliCommand {
             Alias::Promote(it) => Self::Release(Release::Promote(it)),
             Alias::Flow(it) => Self::Release(Release::Stats(it)),
             Alias::Delay(Delay::Reset(it)) => Self::App(App::ResetBackoff(it)),
+            Alias::Scale(it) => Self::App(App::Scale(it)),
+            Alias::Restart(it) => Self::App(App::Restart(it)),
+            Alias::Ps(it) => Self::Task(Task::List(it)),
+            Alias::Shell(it) => Self::Exec(it),
+            Alias::Dashboard(it) => Self::Open(it),
         }
     }
 }

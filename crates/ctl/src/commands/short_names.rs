@@ -95,6 +95,18 @@ fn app_id(command: &mut CliCommand) -> Option<&mut String> {
     }
 }
 
+/// Returns the project of the app file in the current directory, or else its only app.
+pub(crate) fn local_scope(session: &Session<'_>) -> Option<String> {
+    project(session).or_else(|| {
+        let text = file::read_file(session, &file::default_app_file(session).ok()?).ok()?;
+        let (apps, _) = appfile::read(&text, &appfile::Overrides::default());
+        match file::own_apps(&apps)[..] {
+            [only] => Some(only.id.clone()),
+            _ => None,
+        }
+    })
+}
+
 /// Returns the local app file's project, with a leading slash.
 fn project(session: &Session<'_>) -> Option<String> {
     let text = std::fs::read_to_string(session.path(&file::default_app_file(session).ok()?)).ok()?;

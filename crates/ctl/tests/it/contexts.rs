@@ -145,3 +145,16 @@ prod,http://prod,-,
     check(&run(&user, "context remove prod").await, "-- exit 0\n");
     check(&run(&user, "context list -o name").await, "-- stdout\ndev\n-- exit 0\n");
 }
+
+#[tokio::test]
+async fn replacing_a_context_keeps_its_token_only_for_the_same_cluster() {
+    let dir = tempfile::tempdir().unwrap();
+    let user = User { dir: dir.path().to_owned(), ..User::default() };
+    let saved = || std::fs::read_to_string(dir.path().join("ekiden/contexts.yaml")).unwrap();
+    let (one, other) = (FakeServer::new(), FakeServer::new());
+    user.run("", &format!("context add prod {} --token-file key", one.url())).await;
+    let seen = user.run("", &format!("context add prod {}/ --force", one.url())).await;
+    assert!(seen.contains("keeps its token") && saved().contains("token_file"), "{seen}");
+    let seen = user.run("", &format!("context add prod {} --force", other.url())).await;
+    assert!(seen.contains("warning: ") && seen.contains("--token-file ") && !saved().contains("token_file"), "{seen}");
+}

@@ -24,6 +24,8 @@ async fn a_name_is_resolved_within_the_project_unless_it_is_an_id() {
     let user = User { dir: dir.path().to_owned(), ..User::default() };
     for (apps, groups, line, expect) in [
         (&["/shop/web"][..], &[][..], "logs web", "GET /v3/logs?group=/shop/web"),
+        (&["/shop/web"], &[], "logs", "GET /v3/logs?group=/shop"),
+        (&["/shop/web"], &[], "restart web", "POST /v2/apps/shop/web/restart"),
         (&["/shop/web"], &[], "app restart web", "POST /v2/apps/shop/web/restart"),
         (&["/shop/web"], &[], "task list web", "GET /v2/apps/shop/web/tasks"),
         (&["/shop/web"], &[], "app restart /web", "POST /v2/apps/web/restart"),

@@ -10,9 +10,9 @@ use std::fmt::Write as _;
 /// The commands that `ekiden --help` shows, by heading.
 const HEADINGS: [(&str, &[&str]); 5] = [
     ("Deploy", &["init", "plan", "deploy", "apply", "rollback", "release", "preview"]),
-    ("Inspect", &["status", "logs", "explain", "exec"]),
-    ("Manage", &["app", "service", "deployment", "route", "secret"]),
-    ("Administer", &["node", "cluster", "auth", "context"]),
+    ("Inspect", &["status", "logs", "explain", "top", "exec", "open"]),
+    ("Manage", &["app", "config", "secret", "run", "service", "data", "deployment", "route"]),
+    ("Administer", &["node", "cluster", "auth", "context", "cost"]),
     ("Run", &["dev", "server", "agent", "gateway"]),
 ];
 
@@ -140,6 +140,14 @@ mod tests {
             assert_eq!(count(name), 1, "{name}");
         }
         assert_eq!((count("token create"), count("app version list")), (0, 0));
+    }
+
+    #[test]
+    fn dev_help_starts_with_the_few_common_options() {
+        let text = help("ekiden dev --help");
+        let (common, _) = text.split_once("\nGateway:\n").unwrap();
+        assert!(common.contains("--data-dir") && common.matches("\n      --").count() <= 5, "{text}");
+        assert!(text.contains("\nCluster settings:\n") && text.contains("\nCertificates:\n"), "{text}");
     }
 
     #[test]

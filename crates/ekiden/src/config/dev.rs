@@ -15,40 +15,52 @@ pub(crate) struct DevArgs {
     #[arg(long, env = "EKIDEN_LISTEN", default_value = "127.0.0.1:8080", value_name = "IP:PORT")]
     pub(crate) listen: String,
     /// The gateway's HTTP address [default: 127.0.0.1:8000, or a free port if that is taken]
-    #[arg(long, env = "EKIDEN_GATEWAY_LISTEN", value_name = "IP:PORT")]
+    #[arg(long, env = "EKIDEN_GATEWAY_LISTEN", value_name = "IP:PORT", help_heading = "Gateway")]
     pub(crate) gateway_listen: Option<String>,
     /// The gateway's HTTPS address [default: 127.0.0.1:8443, or a free port if that is taken]
-    #[arg(long, env = "EKIDEN_GATEWAY_TLS_LISTEN", value_name = "IP:PORT")]
+    #[arg(long, env = "EKIDEN_GATEWAY_TLS_LISTEN", value_name = "IP:PORT", help_heading = "Gateway")]
     pub(crate) gateway_tls_listen: Option<String>,
     /// Run without a gateway, so that apps get no routes or service names
-    #[arg(long, env = "EKIDEN_NO_GATEWAY", num_args = 0..=1, default_missing_value = "true", default_value = "false", value_name = "BOOL")]
+    #[arg(long, env = "EKIDEN_NO_GATEWAY", num_args = 0..=1, default_missing_value = "true", default_value = "false", value_name = "BOOL", help_heading = "Gateway")]
     pub(crate) no_gateway: bool,
     /// Provide service names as Docker aliases and change no firewall rules, as without root
-    #[arg(long, env = "EKIDEN_DOCKER_ALIASES", num_args = 0..=1, default_missing_value = "true", default_value = "false", value_name = "BOOL")]
+    #[arg(long, env = "EKIDEN_DOCKER_ALIASES", num_args = 0..=1, default_missing_value = "true", default_value = "false", value_name = "BOOL", help_heading = "Gateway")]
     pub(crate) docker_aliases: bool,
     /// Keep apps and volumes in this directory across restarts [default: a new temporary directory]
     #[arg(long, env = "EKIDEN_DATA_DIR", value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
     /// Store data snapshots in this directory or at s3://BUCKET/PREFIX [default: in the data directory]
-    #[arg(long, env = "EKIDEN_SNAPSHOT_STORE", value_name = "STORE")]
+    #[arg(long, env = "EKIDEN_SNAPSHOT_STORE", value_name = "STORE", help_heading = "Snapshots")]
     pub(crate) snapshot_store: Option<String>,
     /// Encrypt volume snapshots with the key in this file [default: a generated key, or none with --snapshot-store]
-    #[arg(long, env = "EKIDEN_SNAPSHOT_KEY_FILE", value_name = "FILE")]
+    #[arg(long, env = "EKIDEN_SNAPSHOT_KEY_FILE", value_name = "FILE", help_heading = "Snapshots")]
     pub(crate) snapshot_key_file: Option<PathBuf>,
     /// Register healthy instances with this Consul agent, such as http://127.0.0.1:8500
-    #[arg(long, env = "EKIDEN_CONSUL", value_name = "URL")]
+    #[arg(long, env = "EKIDEN_CONSUL", value_name = "URL", help_heading = "Node")]
     pub(crate) consul: Option<String>,
     /// The Docker daemon [default: unix:///var/run/docker.sock]
     #[arg(long, env = "DOCKER_HOST", value_name = "URL")]
     pub(crate) docker: Option<String>,
     /// The range of dynamically assigned host ports [default: 31000-32000]
-    #[arg(long, env = "EKIDEN_PORTS", value_name = "FIRST-LAST")]
+    #[arg(long, env = "EKIDEN_PORTS", value_name = "FIRST-LAST", help_heading = "Node")]
     pub(crate) ports: Option<String>,
     /// Allow host volumes under this directory; repeatable or comma-separated
-    #[arg(long = "volumes-allowed", env = "EKIDEN_VOLUMES_ALLOWED", value_delimiter = ',', value_name = "DIR")]
+    #[arg(
+        long = "volumes-allowed",
+        env = "EKIDEN_VOLUMES_ALLOWED",
+        value_delimiter = ',',
+        value_name = "DIR",
+        help_heading = "Host access for apps"
+    )]
     pub(crate) volumes_allowed: Vec<PathBuf>,
     /// Allow this Docker volume driver; repeatable or comma-separated
-    #[arg(long = "volume-driver", env = "EKIDEN_VOLUME_DRIVERS", value_delimiter = ',', value_name = "NAME")]
+    #[arg(
+        long = "volume-driver",
+        env = "EKIDEN_VOLUME_DRIVERS",
+        value_delimiter = ',',
+        value_name = "NAME",
+        help_heading = "Host access for apps"
+    )]
     pub(crate) volume_drivers: Vec<String>,
     /// Allow this Docker parameter, such as cap-add or cap-add=NET_ADMIN; repeatable or comma-separated [default:
     /// log-driver,log-opt,network=host]
@@ -56,44 +68,69 @@ pub(crate) struct DevArgs {
         long = "parameters-allowed",
         env = "EKIDEN_PARAMETERS_ALLOWED",
         value_delimiter = ',',
-        value_name = "OPTION"
+        value_name = "OPTION",
+        help_heading = "Host access for apps"
     )]
     pub(crate) parameters_allowed: Option<Vec<String>>,
     /// Set a node attribute for constraints and roles; repeatable or comma-separated
-    #[arg(long = "attribute", env = "EKIDEN_ATTRIBUTES", value_delimiter = ',', value_name = "NAME=VALUE")]
+    #[arg(
+        long = "attribute",
+        env = "EKIDEN_ATTRIBUTES",
+        value_delimiter = ',',
+        value_name = "NAME=VALUE",
+        help_heading = "Node"
+    )]
     pub(crate) attributes: Vec<String>,
     /// Allow apps to fetch files before they start
-    #[arg(long, env = "EKIDEN_FETCH", num_args = 0..=1, default_missing_value = "true", default_value = "false", value_name = "BOOL")]
+    #[arg(long, env = "EKIDEN_FETCH", num_args = 0..=1, default_missing_value = "true", default_value = "false", value_name = "BOOL", help_heading = "Host access for apps")]
     pub(crate) fetch: bool,
     /// Only fetch URIs with this prefix; repeatable or comma-separated [default: any]
-    #[arg(long = "fetch-uri", env = "EKIDEN_FETCH_URIS", value_delimiter = ',', value_name = "PREFIX")]
+    #[arg(
+        long = "fetch-uri",
+        env = "EKIDEN_FETCH_URIS",
+        value_delimiter = ',',
+        value_name = "PREFIX",
+        help_heading = "Host access for apps"
+    )]
     pub(crate) fetch_uris: Vec<String>,
     /// Allow fetching files from this local directory; repeatable or comma-separated
-    #[arg(long = "fetch-files", env = "EKIDEN_FETCH_FILES", value_delimiter = ',', value_name = "DIR")]
+    #[arg(
+        long = "fetch-files",
+        env = "EKIDEN_FETCH_FILES",
+        value_delimiter = ',',
+        value_name = "DIR",
+        help_heading = "Host access for apps"
+    )]
     pub(crate) fetch_files: Vec<PathBuf>,
     /// The networks that files may be fetched from: public, private or any [default: public]
-    #[arg(long, alias = "fetch-reach", env = variable("EKIDEN_FETCH_ALLOWED_NETWORKS"), value_name = "NETWORKS")]
+    #[arg(long, alias = "fetch-reach", env = variable("EKIDEN_FETCH_ALLOWED_NETWORKS"), value_name = "NETWORKS", help_heading = "Host access for apps")]
     pub(crate) fetch_allowed_networks: Option<String>,
     /// Cluster-wide settings
-    #[command(flatten)]
+    #[command(flatten, next_help_heading = "Cluster settings")]
     pub(crate) settings: SettingsArgs,
     /// Automatic certificates for names outside localhost
-    #[command(flatten)]
+    #[command(flatten, next_help_heading = "Certificates")]
     pub(crate) acme: Box<AcmeArgs>,
     /// Allow event subscriptions to post to this address; repeatable or comma-separated
-    #[arg(long = "event-callback", env = "EKIDEN_EVENT_CALLBACKS", value_delimiter = ',', value_name = "HOST:PORT")]
+    #[arg(
+        long = "event-callback",
+        env = "EKIDEN_EVENT_CALLBACKS",
+        value_delimiter = ',',
+        value_name = "HOST:PORT",
+        help_heading = "API access"
+    )]
     pub(crate) event_callbacks: Option<Vec<String>>,
     /// An additional host name that the API accepts; repeatable or comma-separated
-    #[arg(long = "allowed-host", alias = "host", env = variable("EKIDEN_ALLOWED_HOSTS"), value_delimiter = ',', value_name = "NAME")]
+    #[arg(long = "allowed-host", alias = "host", env = variable("EKIDEN_ALLOWED_HOSTS"), value_delimiter = ',', value_name = "NAME", help_heading = "API access")]
     pub(crate) allowed_hosts: Option<Vec<String>>,
     /// Let anyone who can reach --listen change the cluster, even from other hosts
-    #[arg(long, env = "EKIDEN_INSECURE", num_args = 0..=1, default_missing_value = "true", default_value = "false", value_name = "BOOL")]
+    #[arg(long, env = "EKIDEN_INSECURE", num_args = 0..=1, default_missing_value = "true", default_value = "false", value_name = "BOOL", help_heading = "API access")]
     pub(crate) insecure: bool,
     /// The log filter, such as `info,scheduler=debug`
-    #[arg(long, env = "EKIDEN_LOG", value_name = "FILTER")]
+    #[arg(long, env = "EKIDEN_LOG", value_name = "FILTER", help_heading = "Logging")]
     pub(crate) log: Option<String>,
     /// The log format
-    #[arg(long, env = "EKIDEN_LOG_FORMAT", value_enum)]
+    #[arg(long, env = "EKIDEN_LOG_FORMAT", value_enum, help_heading = "Logging")]
     pub(crate) log_format: Option<LogFormat>,
 }
 

@@ -4,7 +4,7 @@ use std::process::Command;
 
 #[test]
 fn incomplete_command_prints_usage_with_connection_variables_set() {
-    for (line, expect) in [("app", "Usage: ekiden app <COMMAND>"), ("logs", "Usage: ekiden logs <ID>")] {
+    for (line, expect) in [("app", "Usage: ekiden app <COMMAND>"), ("explain", "Usage: ekiden explain <")] {
         let mut program = Command::new(env!("CARGO_BIN_EXE_ekiden"));
         let output = program.arg(line).env("EKIDEN_URL", "http://a").env("EKIDEN_USER", "anna").output().unwrap();
         let text = String::from_utf8(output.stderr).unwrap();

@@ -13,6 +13,8 @@ mod update;
 mod versions;
 
 pub(super) use remove::remove_app;
+pub(crate) use restart::Restart;
+pub(crate) use scale::Scale;
 
 use super::delay::reset;
 use crate::client::remote::Request;

@@ -56,7 +56,7 @@ pub struct Run {
 const AFTER_HELP: &str = "\
 Prints the output of the job or command and exits with its exit code. A one-off command runs on any node, in a \
 temporary group. It gets the app's secrets, networks and host volumes, but not its ports, health checks or persistent \
-volumes.
+volumes. It has no terminal; for an interactive command, use `ekiden exec`.
 
   ekiden run /pay/backup                     run a job now
   ekiden run /pay/api -- ./manage.py check   run a one-off command
@@ -88,7 +88,11 @@ impl Run {
     /// Starts a run of the job.
     async fn restart(&self, session: &Session<'_>) -> Result<Accepted> {
         let id = text::app_id(&self.id);
-        let (app, _) = session.request::<AppSummary>(Request::get(format!("/v3/apps{id}"))).await?;
+        let found = session.request::<AppSummary>(Request::get(format!("/v3/apps{id}"))).await;
+        // On Heroku, the first argument is the command.
+        let is_command = |err: &Error| err.kind == Kind::NotFound && !self.id.contains('/');
+        let hint = "name a job; for a command, use `ekiden run APP -- COMMAND`, and for a shell, `ekiden exec APP`";
+        let (app, _) = found.map_err(|err| if is_command(&err) { err.hint(hint) } else { err })?;
         let Some(job) = app.job else {
             let err = Error::new(Kind::Usage, format!("{id} is not a job"));
             return Err(

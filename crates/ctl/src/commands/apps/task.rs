@@ -5,6 +5,8 @@ mod list;
 mod show;
 mod stop;
 
+pub(crate) use list::List;
+
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};

@@ -4,6 +4,7 @@ use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::client::sse::Event;
 use crate::client::stream::Stream;
+use crate::commands::short_names;
 use crate::error::{Error, Kind, Result};
 use crate::output::table::Tone;
 use crate::text;
@@ -21,8 +22,8 @@ const TONES: [Tone; 4] = [Tone::Good, Tone::Busy, Tone::Bad, Tone::Plain];
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Logs {
-    /// The app, pod or group, such as /demo/web
-    #[arg(value_parser = text::id, required_unless_present_any = ["deployment", "instances"])]
+    /// The app, pod or group, such as /demo/web [default: the project in this directory]
+    #[arg(value_parser = text::id)]
     pub(crate) id: Option<String>,
     /// Stream new lines until Ctrl-C
     #[arg(short, long)]
@@ -100,6 +101,17 @@ impl Logs {
     }
 
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        if self.id.is_some() || self.deployment.is_some() || !self.instances.is_empty() {
+            return self.print_all(session).await;
+        }
+        let id = short_names::local_scope(session).ok_or_else(|| {
+            Error::new(Kind::Usage, "no app given, and this directory has no app file with a project")
+                .hint("name an app or group, as in `ekiden logs /demo/web`; `ekiden app list` lists them")
+        })?;
+        Self { id: Some(id), ..self.clone() }.print_all(session).await
+    }
+
+    async fn print_all(&self, session: &mut Session<'_>) -> Result<()> {
         let request = Self { instances: self.full_task_ids(session).await?, ..self.clone() }.request();
         let (mut known, mut n_lines) = (Vec::new(), 0);
         let print = |session: &mut Session<'_>, event: &Event| {

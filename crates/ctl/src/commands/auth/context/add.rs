@@ -4,6 +4,8 @@ use crate::client::contexts::{Context, Contexts};
 use crate::client::remote::{Remote, tls_error};
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
+use crate::output::table::Tone;
+use crate::text;
 use clap::Args;
 use http_client::tls::{TlsError, Trust};
 
@@ -19,7 +21,7 @@ pub struct Add {
     /// Make it the current context
     #[arg(long = "use")]
     is_used: bool,
-    /// Overwrite an existing context with this name
+    /// Overwrite an existing context with this name; it keeps its token unless all servers are different
     #[arg(long)]
     force: bool,
 }
@@ -55,6 +57,9 @@ impl Add {
             }
             context.ca_fingerprint = Some(authority);
         }
+        if let Some(before) = known.contexts.get(&self.name) {
+            self.keep_token(session, before, &mut context);
+        }
         known.contexts.insert(self.name.clone(), context);
         if self.is_used || known.current.is_none() {
             known.current = Some(self.name.clone());
@@ -62,5 +67,24 @@ impl Add {
             session.warn_if_context_overridden();
         }
         known.write(&path)
+    }
+
+    /// Keeps the token of the replaced context if the new one has one of its servers. Another cluster must not get it.
+    fn keep_token(&self, session: &mut Session<'_>, before: &Context, context: &mut Context) {
+        let Some(file) = before.token_file.as_ref().filter(|_| context.token_file.is_none()) else { return };
+        let servers =
+            |urls: &str| urls.split(',').map(|it| it.trim().trim_end_matches('/').to_owned()).collect::<Vec<_>>();
+        let shown = file.display().to_string();
+        if servers(&before.url).iter().any(|it| servers(&context.url).contains(it)) {
+            context.token_file = Some(file.clone());
+            return session.note(&format!("context {} keeps its token in {shown}", self.name));
+        }
+        let warning = format!(
+            "context {} has other servers now, so it no longer uses its token; if this is the same cluster, repeat the \
+             command with `--token-file {}`, or else run `ekiden auth login`",
+            self.name,
+            text::shell_path(&shown)
+        );
+        session.note_toned("warning: ", Tone::Busy, &warning);
     }
 }
