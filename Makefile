@@ -1,7 +1,7 @@
 # Development commands. Each target installs its prerequisites first.
 
 .DEFAULT_GOAL := help
-.PHONY: help demo clean-demo tools build test test-all chaos disaster replicas replica-bench images image-bench failover node-loss gateway services engine earlier upgrade lint client-check fmt release deb deb-test ssh-setup bench sim fuzz ui screenshots
+.PHONY: help demo clean-demo tools build test test-all chaos disaster replicas replica-bench images image-bench init-test failover node-loss gateway services engine earlier upgrade lint client-check fmt release deb deb-test ssh-setup bench sim fuzz ui screenshots
 
 # The directory into which scripts/setup installs test tools.
 TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ekiden/bin
@@ -89,6 +89,11 @@ replica-bench: build ## Measure PostgreSQL failover against Patroni, and pgbench
 images: build ## Test deploys without a registry on lab hosts: a one-line change, and a rollback after the loss of a node
 	scripts/setup build lab docker
 	HOSTS=4 scripts/with-docker scripts/lab images::deploy_of images::deploy_rolls_back
+
+init-test: build ## Take Django, Express, FastAPI and static projects from ekiden init to a URL on a lab host (needs root)
+	scripts/setup build lab docker python node curl
+	scripts/with-docker scripts/stack-images
+	scripts/with-docker tests/lab/init/run
 
 image-bench: build ## Measure the delivery of a 500 MB image to three nodes against a registry
 	scripts/setup build lab docker registry
