@@ -76,6 +76,15 @@ const LANGUAGES: Record<Options["language"], () => Extension> = {
   yaml: () => [yaml(), autocompletion({ override: [completeAppFile], icons: false }), keymap.of([{ key: "Tab", run: acceptCompletion }])],
 };
 
+/** When typing replaces coloured text, Chromium keeps the colour in an inline style, which the content security policy forbids. */
+const REPLACE_SELECTION = EditorView.domEventHandlers({
+  beforeinput({ inputType, data }, view) {
+    if (inputType !== "insertText" || data === null || view.state.selection.main.empty) return false;
+    view.dispatch(view.state.replaceSelection(data), { userEvent: "input.type", scrollIntoView: true });
+    return true;
+  },
+});
+
 function markProblems(problems: Problem[], length: number): Extension {
   const marks = problems
     .filter(({ range: [from, to] }) => from < Math.min(to, length))
@@ -96,7 +105,7 @@ export function createEditor(host: HTMLElement, { label, language, text, onText 
     doc: text,
     extensions: [
       LANGUAGES[language](), lineNumbers(), highlightActiveLineGutter(), drawSelection(), history(), indentOnInput(), bracketMatching(),
-      syntaxHighlighting(COLORS), THEME, keymap.of([...defaultKeymap, ...historyKeymap]), problemMarks.of([]),
+      syntaxHighlighting(COLORS), THEME, REPLACE_SELECTION, keymap.of([...defaultKeymap, ...historyKeymap]), problemMarks.of([]),
       EditorView.contentAttributes.of({ "aria-label": label, tabindex: "0" }),
       EditorView.updateListener.of((it) => {
         if (it.docChanged && !it.transactions.some((one) => one.annotation(isUpdate))) onText(it.state.doc.toString());
