@@ -24,7 +24,7 @@ export { lifetimeMs, outcomeOf } from "../src/lib/notices.ts";
 export { effect, verdict } from "../src/lib/plan.ts";
 export { autoscaleRange, withinRange } from "../src/lib/settings.ts";
 export { openUrl, serviceName, urlParts } from "../src/lib/urls.ts";
-export { newSecrets, pastedEdits, variables, variablesPatch, withEdits, withStandIns } from "../src/lib/variables.ts";
+export { configCommands, newSecrets, pastedEdits, variables, variablesPatch, withEdits, withStandIns } from "../src/lib/variables.ts";
 export { countBeforeSuspension, rollbackCandidates, versionName } from "../src/lib/versions.ts";
 export { entryOf } from "../src/shell/places.ts";
 export { WORDS, said, there, tone } from "../src/status.ts";

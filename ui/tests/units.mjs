@@ -67,8 +67,10 @@ test("edits of variables become a patch without the values of secrets", () => {
   assert.equal(it.variablesPatch(web, it.withStandIns(edits, created), []).env.API_KEY, "(new secret /shop/web-api-key-2)");
   assert.deepEqual(it.detachPatch(web, { kind: "env", target: "DB", key: "db" }), { env: { DB: null } }, "URL still needs the declaration");
 
-  const secretOnes = (all) => it.pastedEdits(it.variables(web, new Map()), [["A", "2"], ["DB", "p"], ["E", ""], ["URL", web.env.URL]], all).filter(([, one]) => one.isSecret).map(([name]) => name);
-  assert.deepEqual([secretOnes(false), secretOnes(true)], [["DB"], ["A", "DB"]]);
+  const secretOnes = (all) => it.pastedEdits(it.variables(web, new Map()), [["A", "2"], ["DB", "p"], ["E_KEY", ""], ["STRIPE_KEY", "s"], ["KEY_FILE", "/k"], ["Q", "amqp://u:p@q"], ["URL", web.env.URL]], all).filter(([, one]) => one.isSecret).map(([name]) => name);
+  assert.deepEqual(["none", "confidential", "all"].map((choice) => secretOnes(choice).join(" ")), ["DB", "DB STRIPE_KEY Q", "A DB STRIPE_KEY KEY_FILE Q"]);
+  assert.equal(it.configCommands("/a", new Map([["A", plain("x y")], ["B", null], ["K", { value: "k", isSecret: true }]]), false),
+    "ekiden config set --plain --app /a 'A=x y' && ekiden config set --secret --app /a K < FILE && ekiden config unset --app /a B");
 });
 
 test("versions are named, and give the targets of a rollback and of a resume", () => {

@@ -1,5 +1,6 @@
 // Turns unsaved edits of an app's variables into a change of its definition.
 import type { AppInfo } from "../api/types.ts";
+import { word } from "./cli.ts";
 import { isReferenced, secretKey, secretUses } from "./secrets.ts";
 
 type App = Pick<AppInfo, "id" | "env" | "secrets" | "container">;
@@ -41,9 +42,32 @@ export function withEdits(app: App, edits: VariableEdits, more: [string, Variabl
 /** References are expanded only in plain values, and a secret cannot be empty. */
 export const canBeSecret = (value: string): boolean => value !== "" && !/\$\{(secret|service)\./.test(value);
 
+/** Whether the name suggests a credential, or the value contains a password or a private key. */
+const looksConfidential = (name: string, value: string): boolean =>
+  (/CREDENTIAL|PASSPHRASE|PASSWD|PASSWORD|SECRET|(KEY|PASS|SALT|TOKEN|DSN)(_|$)/i.test(name) && !/(_DIR|_FILE|_PATH|PUBLIC_KEY)$/i.test(name))
+  || /:\/\/[^/:@]*:[^/@]+@|password=|PRIVATE KEY-----/i.test(value);
+
+/** Which pasted values become secrets. */
+export type SecretChoice = "confidential" | "all" | "none";
+
 /** The edits for the entries of a `.env` file. A variable that is a secret stays one. */
-export function pastedEdits(current: Variable[], pairs: [string, string][], areSecrets: boolean): [string, VariableEdit][] {
-  return pairs.map(([name, value]) => [name, { value, isSecret: canBeSecret(value) && (areSecrets || current.some((it) => it.name === name && it.isSecret)) }]);
+export function pastedEdits(current: Variable[], pairs: [string, string][], choice: SecretChoice): [string, VariableEdit][] {
+  return pairs.map(([name, value]) => {
+    const isChosen = choice === "all" || (choice === "confidential" && looksConfidential(name, value));
+    return [name, { value, isSecret: canBeSecret(value) && (isChosen || current.some((it) => it.name === name && it.isSecret)) }];
+  });
+}
+
+/** The CLI commands that make the edits. They never contain the value of a secret. */
+export function configCommands(app: string, edits: VariableEdits, force: boolean): string {
+  const all = [...edits];
+  const command = (verb: string, words: string[], end = ""): string[] =>
+    words.length > 0 ? [`ekiden config ${verb} --app ${word(app)}${force ? " --force" : ""} ${words.map(word).join(" ")}${end}`] : [];
+  return [
+    ...command("set --plain", all.flatMap(([name, it]) => (it && !it.isSecret ? `${name}=${it.value}` : []))),
+    ...all.flatMap(([name, it]) => (it?.isSecret ? command("set --secret", [name], " < FILE") : [])),
+    ...command("unset", all.flatMap(([name, it]) => (it ? [] : name))),
+  ].join(" && ");
 }
 
 export function nameError(name: string, current: Variable[]): string | undefined {

@@ -5,12 +5,13 @@ import { ApiError } from "../../api/refusal.ts";
 import { mutate, useResource } from "../../api/resource.ts";
 import { type App, app as watchedApp, touch } from "../../api/store.ts";
 import type { Deployed, SecretList } from "../../api/types.ts";
-import { Check } from "../../kit/fields.tsx";
-import { cli } from "../../lib/cli.ts";
+import { Choice } from "../../kit/fields.tsx";
 import { type ParsedPairs, parsePairs } from "../../lib/dotenv.ts";
 import { keepVariableEdits } from "../../lib/drafts.ts";
 import { count } from "../../lib/format.ts";
-import { type NewSecret, type Variable, type VariableEdit, type VariableEdits, newSecrets, pastedEdits, variablesPatch, withStandIns } from "../../lib/variables.ts";
+import {
+  type NewSecret, type SecretChoice, type Variable, type VariableEdit, type VariableEdits, configCommands, newSecrets, pastedEdits, variablesPatch, withStandIns,
+} from "../../lib/variables.ts";
 import { Ask, close, open } from "../../parts/actions.tsx";
 import { PlanSummary, useReview } from "../../parts/deploy.tsx";
 import { Dialog } from "../../parts/parts.tsx";
@@ -30,12 +31,14 @@ function read(text: string): ParsedPairs & { error?: string } {
 function Paste({ current, stage }: { current: Variable[]; stage: Stage }) {
   const id = useId();
   const [text, setText] = useState("");
-  const [areSecrets, setSecrets] = useState(false);
+  const [choice, choose] = useState<SecretChoice>("confidential");
   const { pairs, warnings, error } = read(text);
+  const edits = pastedEdits(current, pairs, choice);
+  const secrets = edits.filter(([, it]) => it?.isSecret).map(([name]) => name);
   const replaced = pairs.map(([name]) => name).filter((name) => current.some((it) => it.name === name));
   const submit = (event: Event): void => {
     event.preventDefault();
-    stage(pastedEdits(current, pairs, areSecrets));
+    stage(edits);
     close();
   };
   return (
@@ -51,7 +54,12 @@ function Paste({ current, stage }: { current: Variable[]; stage: Stage }) {
           {warnings.map((it) => <li key={it} class="caution">{it}</li>)}
           {replaced.length > 0 && <li class="hint">Replaces {replaced.join(", ")}.</li>}
         </ul>
-        <Check label="Store the values as secrets" checked={areSecrets} onChecked={setSecrets} />
+        <div class="stack">
+          <Choice
+            label="Store as secrets" value={choice} onValue={(it) => choose(it as SecretChoice)} hint={secrets.length > 0 ? `Secrets: ${secrets.join(", ")}.` : undefined}
+            options={[["confidential", "Values that look confidential"], ["all", "All values"], ["none", "Only variables that are secrets now"]]}
+          />
+        </div>
         <div class="row buttons footer">
           <button type="submit" class="primary" disabled={pairs.length === 0}>Add {pairs.length > 0 ? count(pairs.length, "variable") : "variables"}</button>
           <button type="button" onClick={close}>Cancel</button>
@@ -107,9 +115,9 @@ function Review({ opened, edits }: { opened: App; edits: VariableEdits }) {
     }
   };
   return (
-    <Ask title={`Change the variables of ${app.id}`} verb="Save" ready={review.canDeploy} takesOver={review.takesOver} line={(force) => cli.edit(app.id, force)} run={save}>
+    <Ask title={`Change the variables of ${app.id}`} verb="Save" ready={review.canDeploy} takesOver={review.takesOver} line={(force) => configCommands(app.id, edits, force)} run={save}>
       <PlanSummary of={{ ...review, error: review.error ?? listed.error }} />
-      {hasSecrets && <p class="muted">No user can read a secret after you save it.</p>}
+      <p class="muted">{hasSecrets && "No user can read a secret after you save it. "}If you deploy this app from a file, change the file too, or the next deploy undoes this.</p>
       {exposed.length > 0 && <div class="hit"><p>Earlier versions of the app still show the old value of {exposed.join(", ")}. If that value is confidential, replace it with a new one.</p></div>}
     </Ask>
   );
