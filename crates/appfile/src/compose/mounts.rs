@@ -44,7 +44,7 @@ impl AppBuilder<'_> {
                 (kind, _) => {
                     let key = Field { name: "volumes".to_owned(), at: mount.at, node: it.clone() };
                     let what = format!("mounts of type `{kind}` are not supported; add {} to the image", mount.target);
-                    self.skip(&key, what);
+                    self.block(&key, what);
                 }
             }
         }
@@ -124,7 +124,7 @@ impl AppBuilder<'_> {
             let declared = self.project.declared[key.name.as_str()].get(source.as_str()).copied();
             let Some(declared) = declared else {
                 let what = format!("`{source}` is not declared in the file");
-                self.skip(&Field { name: key.name.clone(), at: it.at, node: it }, what);
+                self.block(&Field { name: key.name.clone(), at: it.at, node: it }, what);
                 continue;
             };
             if key.name == "configs" && self.config_file(&it, &source, declared) {
