@@ -25,6 +25,8 @@ RUN [= finish =]
 ENV PYTHONPATH=[= path =]
 [% endif %]
 USER app
+# Lets gunicorn and uvicorn trust the gateway when it reports that a request used HTTPS.
+ENV FORWARDED_ALLOW_IPS=*
 ENV PORT=[= port =]
 EXPOSE [= port =]
 CMD [= command =]

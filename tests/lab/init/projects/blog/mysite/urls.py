@@ -14,4 +14,4 @@ def home(_request):
     return HttpResponse(f"visit {Visit.objects.count()}: {greeting}, {token}")
 
 
-urlpatterns = [path("", home)]
+urlpatterns = [path("", home), path("scheme", lambda request: HttpResponse(request.scheme))]
