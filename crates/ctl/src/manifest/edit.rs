@@ -55,7 +55,7 @@ pub(crate) fn scalar(text: &str) -> String {
     let is_keyword = ["true", "false", "null", "yes", "no", "on", "off", "y", "n", "nan", "inf", "infinity"]
         .iter()
         .any(|it| text.eq_ignore_ascii_case(it));
-    let starts_plain = text == "." || text.starts_with(|it: char| it.is_ascii_alphabetic() || it == '/');
+    let starts_plain = matches!(text, "." | "..") || text.starts_with(|it: char| it.is_ascii_alphabetic() || it == '/');
     if starts_plain && text.chars().all(is_safe) && !is_keyword && !text.ends_with([':', ' ']) && !text.contains(": ") {
         return text.to_owned();
     }

@@ -11,7 +11,7 @@ pub(super) struct AppFile {
     pub(super) image: Option<String>,
     pub(super) context: String,
     pub(super) mem: &'static str,
-    /// Whether the commands run under Docker's init process.
+    /// Whether the commands run under Docker's init process, and get time to finish their work.
     pub(super) has_init: bool,
     /// The type of database in the example.
     pub(super) database: &'static str,
@@ -90,7 +90,8 @@ impl AppFile {
         line("# The memory limit of each instance. `ekiden top` shows the actual usage.");
         line(&format!("mem: {}", self.mem));
         if self.has_init {
-            line("# Lets SIGTERM stop a program that has no handler for it.");
+            line("# The time from SIGTERM to SIGKILL. `init` lets SIGTERM stop a program that has no handler for it.");
+            line("taskKillGracePeriodSeconds: 30");
             line("container: { docker: { parameters: [{ key: init, value: \"true\" }] } }");
         }
     }
