@@ -5,7 +5,7 @@
 //!
 //! | Module | Purpose |
 //! |---|---|
-//! | `inbound` | listeners, handshakes, HTTP connections and requests |
+//! | `inbound` | listeners, handshakes, HTTP connections, URL encoding and requests |
 //! | `outbound` | connection pools, retries and request bodies |
 //! | `view`, `router`, `certificates` | the table in the form that workers need |
 //! | `balance`, `load`, `node` | choosing instances, ejecting and draining them, and noticing lost nodes |

@@ -12,7 +12,7 @@ use crate::proxy::outbound::exchange::{self, Outgoing, Reply, Served};
 use crate::proxy::relay::relay;
 use crate::proxy::socket::{Io, Socket, batch_write};
 use futures::future::select;
-use http::header::{CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, SET_COOKIE, UPGRADE};
+use http::header::{CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, SET_COOKIE, TRAILER, UPGRADE};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, Version};
 use hyper::body::{Body as _, Incoming};
@@ -95,6 +95,10 @@ fn forward(plan: &Plan, head: &Parts, reply: Reply, mut active: Active) -> Respo
         && response.headers_mut().remove(CONTENT_LENGTH).is_some_and(|it| it != "0")
     {
         link.prevent_reuse();
+    }
+    // On a connection that stays open, hyper never ends a body whose trailers arrive after the response.
+    if !active.upload.has_ended() && head.version == Version::HTTP_11 && head.headers.contains_key(TRAILER) {
+        response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     }
     active.record.count_response(response.status().as_u16(), Some(served));
     *response.version_mut() = Version::HTTP_11;
