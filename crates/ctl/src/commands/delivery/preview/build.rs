@@ -65,8 +65,7 @@ impl PreviewBuild {
         }
         if names.is_empty() && request.apps.is_empty() && request.full.is_none() {
             if source.apps().iter().all(|app| app.build.is_none()) {
-                let what =
-                    format!("the preview has no apps: no `files` in {} differ from those in {base}", source.file);
+                let what = format!("the preview has no apps: {} gives it no build or changed `files`", source.file);
                 return Err(Error::new(Kind::Usage, what).hint("use `--set APP=IMAGE`, `--data` or `--full`"));
             }
             let err = Error::new(Kind::NotFound, format!("{base} has none of the apps that {} builds", source.file));
