@@ -36,6 +36,8 @@ export interface AppInfo {
   executor: string;
   /** Files to download before the process starts. */
   fetch?: Artifact[];
+  /** Small files and directories to mount read-only, by their path in the container. */
+  files?: Record<string, MountedFile>;
   /** Always 0. */
   gpus: number;
   /** Health checks. */
@@ -60,6 +62,8 @@ export interface AppInfo {
   requirePorts: boolean;
   /** Marathon's node-loss settings for apps with persistent volumes. Stored but ignored. */
   residency?: Residency | null;
+  /** Present if instances may use more memory than `mem`. */
+  resourceLimits?: ResourceLimits | null;
   /** The resource role. Default: `*`. */
   role: string;
   /** The app's secrets, by the names that `env` and volumes refer to. */
@@ -225,6 +229,18 @@ export interface Artifact {
   uri: string;
 }
 
+/** A file or directory that an app's containers mount read-only. It has one of `content`, `base64` and `directory`. */
+export interface MountedFile {
+  /** The content of a text file. */
+  content?: string;
+  /** The content of a binary file, in Base64. */
+  base64?: string;
+  /** Makes it a directory that has only the files below its path. */
+  directory?: boolean;
+  /** A file's permissions in octal. Default: `0644`. */
+  mode?: string;
+}
+
 /** A health check, all defaults filled in (RAML `AppHealthCheck`). */
 export interface HealthCheck {
   /** The command, for `COMMAND`. */
@@ -307,6 +323,12 @@ export interface Residency {
   relaunchEscalationTimeoutSeconds: number;
   /** `WAIT_FOREVER` or `RELAUNCH_AFTER_TIMEOUT`. */
   taskLostBehavior: string;
+}
+
+/** Limits that differ from the reserved resources (RAML `ResourceLimits`). */
+export interface ResourceLimits {
+  /** `unlimited`. */
+  mem?: unknown;
 }
 
 /** A secret reference (RAML `SecretDef`). */
@@ -559,6 +581,8 @@ export interface App {
   executor: string;
   /** Files to download before the process starts. */
   fetch?: Artifact[];
+  /** Small files and directories to mount read-only, by their path in the container. */
+  files?: Record<string, MountedFile>;
   /** Always 0. */
   gpus: number;
   /** Health checks. */
@@ -583,6 +607,8 @@ export interface App {
   requirePorts: boolean;
   /** Marathon's node-loss settings for apps with persistent volumes. Stored but ignored. */
   residency?: Residency | null;
+  /** Present if instances may use more memory than `mem`. */
+  resourceLimits?: ResourceLimits | null;
   /** The resource role. Default: `*`. */
   role: string;
   /** The app's secrets, by the names that `env` and volumes refer to. */
@@ -1342,6 +1368,8 @@ export interface AppSummary {
   release?: string;
   /** The last instance failure. */
   lastFailure?: ShortFailure | null;
+  /** The cause and the fix, if it is failing. */
+  diagnosis?: Diagnosis | null;
   /** Why its last import failed, truncated to 200 bytes. Absent after a day, or once its definition has changed. */
   importError?: string;
   /** Job details, if the app is a job. */
@@ -1388,6 +1416,20 @@ export interface ShortFailure {
   version: string;
   /** The reason, truncated to 200 bytes. */
   message: string;
+}
+
+/** Why an app is failing, and how to fix it. */
+export interface Diagnosis {
+  /** The app. */
+  app: string;
+  /** `image`, `command`, `start`, `memory`, `exit`, `port` or `health`. */
+  kind: string;
+  /** What goes wrong. */
+  cause: string;
+  /** What to change. */
+  fix: string;
+  /** Whether the app is not expected to recover without a change. */
+  certain: boolean;
 }
 
 /** A job's schedule and runs. */
@@ -1546,6 +1588,8 @@ export interface Explanation {
   suggestions?: Suggestion[];
   /** Diagnostics of the last failed instance, if any. */
   evidence?: Evidence | null;
+  /** The cause and the fix, if it is failing. */
+  diagnosis?: Diagnosis | null;
   /** The certificates of its routes that have a problem. */
   certificates?: Certificate[];
   /** The autoscaler's settings and decisions, if the app is autoscaled. */
@@ -1788,6 +1832,8 @@ export interface Deployment2 {
   waiting: string[];
   /** Diagnostics of the last failed instance of each app, if any. */
   evidence?: Evidence[];
+  /** The cause and the fix for each of up to five apps that are failing with its version. */
+  diagnoses?: Diagnosis[];
 }
 
 /** A deployment's pause. */
@@ -1854,6 +1900,8 @@ export interface Deployed {
   waiting: string[];
   /** Diagnostics of the last failed instance of each app, if any. */
   evidence?: Evidence[];
+  /** The cause and the fix for each of up to five apps that are failing with its version. */
+  diagnoses?: Diagnosis[];
   /** Apps that were already in the desired state. */
   unchanged?: string[];
   /** Settings that were accepted but may be unintended. */
@@ -2993,6 +3041,8 @@ export interface CopyRequest {
   instances?: number;
   /** Environment variables to add or override. */
   env?: Record<string, string>;
+  /** Files that replace all those of the original, as in an app's definition. */
+  files?: Record<string, MountedFile>;
   /** The snapshot to initialize its volumes from, such as `/staging-db@latest`. */
   data?: string;
 }
@@ -3125,6 +3175,8 @@ export interface ReleaseContent {
   file: string;
   /** The image of each app, by its name in the file, with the digest if known. */
   images: Record<string, string>;
+  /** The content of each source that the app file names in `files`, by the path inside it. The empty path is the source itself. */
+  files?: Record<string, Record<string, MountedFile>>;
 }
 
 /** Body of `PUT /v3/releases/{id}`. The last path segment is the release name. */
@@ -4424,6 +4476,13 @@ export interface AppDefinition {
       };
       /** A key of `secrets`, mounted as a file. At most 4096 bytes. */
       secret?: string;
+      /** A persistent volume of another app. Not part of Marathon. */
+      shared?: {
+        /** The name of the app in the same group that owns the volume. At most 4096 bytes. */
+        app?: string;
+        /** The `containerPath` of the owner's persistent volume. At most 4096 bytes. */
+        name?: string;
+      };
     }[];
   };
   /** CPU cores, with a precision of 0.001. */
@@ -4452,6 +4511,17 @@ export interface AppDefinition {
     /** The source URI. At most 4096 bytes. */
     uri?: string;
   }[];
+  /** Small files and directories to mount read-only, by their path in the container. */
+  files?: Record<string, {
+    /** The content of a text file. */
+    content?: string;
+    /** The content of a binary file, in Base64. */
+    base64?: string;
+    /** Makes it a directory that has only the files below its path. */
+    directory?: boolean;
+    /** A file's permissions in octal. Default: `0644`. */
+    mode?: string;
+  }>;
   /** Always 0. */
   gpus?: number;
   /** Health checks. At most 64 items. */
@@ -4541,6 +4611,11 @@ export interface AppDefinition {
     relaunchEscalationTimeoutSeconds?: number;
     /** `WAIT_FOREVER` or `RELAUNCH_AFTER_TIMEOUT`. At most 4096 bytes. */
     taskLostBehavior?: string;
+  };
+  /** Present if instances may use more memory than `mem`. */
+  resourceLimits?: {
+    /** `unlimited`. */
+    mem?: unknown;
   };
   /** The resource role. Default: `*`. At most 4096 bytes. */
   role?: string;
@@ -4659,6 +4734,13 @@ export interface AppUpdate {
       };
       /** A key of `secrets`, mounted as a file. At most 4096 bytes. */
       secret?: string;
+      /** A persistent volume of another app. Not part of Marathon. */
+      shared?: {
+        /** The name of the app in the same group that owns the volume. At most 4096 bytes. */
+        app?: string;
+        /** The `containerPath` of the owner's persistent volume. At most 4096 bytes. */
+        name?: string;
+      };
     }[];
   };
   /** CPU cores, with a precision of 0.001. */
@@ -4687,6 +4769,17 @@ export interface AppUpdate {
     /** The source URI. At most 4096 bytes. */
     uri?: string;
   }[];
+  /** Small files and directories to mount read-only, by their path in the container. */
+  files?: Record<string, {
+    /** The content of a text file. */
+    content?: string;
+    /** The content of a binary file, in Base64. */
+    base64?: string;
+    /** Makes it a directory that has only the files below its path. */
+    directory?: boolean;
+    /** A file's permissions in octal. Default: `0644`. */
+    mode?: string;
+  }>;
   /** Always 0. */
   gpus?: number;
   /** Health checks. At most 64 items. */
@@ -4776,6 +4869,11 @@ export interface AppUpdate {
     relaunchEscalationTimeoutSeconds?: number;
     /** `WAIT_FOREVER` or `RELAUNCH_AFTER_TIMEOUT`. At most 4096 bytes. */
     taskLostBehavior?: string;
+  };
+  /** Present if instances may use more memory than `mem`. */
+  resourceLimits?: {
+    /** `unlimited`. */
+    mem?: unknown;
   };
   /** The resource role. Default: `*`. At most 4096 bytes. */
   role?: string;
@@ -5069,6 +5167,8 @@ export interface DeployRequest {
   deadline?: string;
   /** Roll back automatically on failure. */
   rollback?: boolean;
+  /** Supersede a failing deployment of the same apps. */
+  takeOver?: boolean;
   /** A plan token. The request is rejected if the plan is stale. At most 4096 bytes. */
   plan?: string;
   /** The source commit. */
@@ -5097,6 +5197,8 @@ export interface ApplyRequest {
   deadline?: string;
   /** Roll back automatically on failure. */
   rollback?: boolean;
+  /** Supersede a failing deployment of the same apps. */
+  takeOver?: boolean;
   /** A plan token. The request is rejected if the plan is stale. At most 4096 bytes. */
   plan?: string;
   /** The source commit. */

@@ -9,7 +9,7 @@ const severity = (it: AppSummary): number => WORDS.indexOf(isBlocked(it) ? "fail
 
 /** The apps and pods that fail or wait, the most severe first. */
 export const failing = (all: AppSummary[]): AppSummary[] =>
-  all.filter((it) => needsAttention(it.status) || isBlocked(it)).sort((a, b) => severity(a) - severity(b) || a.id.localeCompare(b.id));
+  all.filter((it) => needsAttention(it.status) || isBlocked(it) || it.diagnosis !== undefined).sort((a, b) => severity(a) - severity(b) || a.id.localeCompare(b.id));
 
 /** The log line that most likely names the cause of a failure: the last one that reads like an error, or else the last one. */
 export function likelyCause({ lines }: Pick<Evidence, "lines">): string | undefined {
