@@ -155,3 +155,20 @@ error: ekiden.yaml is in conflict: you and the template changed the same lines
     let wrong = user.run("", "init --template backend --name My.App other").await;
     assert!(wrong.contains("`My.App` is not a valid app name") && wrong.ends_with("-- exit 64\n"), "{wrong}");
 }
+
+#[tokio::test]
+async fn writes_the_missing_dockerfile_of_an_existing_app_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let user = User { dir: dir.path().to_owned(), ..User::default() };
+    let text = "version: 2\napps: { web: { build: ., ports: { http: 7123 } } }\n";
+    fs::write(dir.path().join("ekiden.yaml"), text).unwrap();
+    fs::write(dir.path().join("index.html"), "hello").unwrap();
+    let seen = user.run("", "validate").await;
+    assert!(seen.contains("run `ekiden init`"), "{seen}");
+    let seen = user.run("", "init").await;
+    assert!(seen.contains("wrote Dockerfile") && seen.contains("kept ekiden.yaml"), "{seen}");
+    assert!(fs::read_to_string(dir.path().join("Dockerfile")).unwrap().contains("7123"));
+    assert_eq!(fs::read_to_string(dir.path().join("ekiden.yaml")).unwrap(), text);
+    assert!(user.run("", "validate").await.ends_with("-- exit 0\n"));
+    assert!(user.run("", "init").await.contains("ekiden.yaml already exists"));
+}

@@ -12,6 +12,7 @@ use crate::output::table::Tone;
 use crate::text::{self, input};
 use clap::Args;
 use std::fs::File;
+use std::path::Path;
 
 /// The options for a starter app file.
 #[derive(Clone, Debug, Default, Args)]
@@ -66,7 +67,11 @@ impl StarterOptions {
 
     /// Writes the files. `procfile` is the file that `--from` names.
     pub(super) fn run(&self, init: &Init, procfile: Option<&str>, session: &mut Session<'_>) -> Result<()> {
-        init.check_writable(session)?;
+        // An existing app file stays as it is, but still gets the Dockerfile that it builds from.
+        let kept = match init.check_writable(session) {
+            Ok(()) => None,
+            Err(err) => Some(app_without_dockerfile(init, session).filter(|_| !self.is_customized()).ok_or(err)?),
+        };
         let project = self.inspect(session, procfile)?;
         let mut notes = project.stack.as_ref().map(|it| it.notes.clone()).unwrap_or_default();
         let app_file = self.app_file(&project, self.names(init, session)?, init, session, &mut notes);
@@ -76,12 +81,13 @@ impl StarterOptions {
         {
             let command = first.run.clone().or_else(|| Some(stack.command(stack.web.as_ref()?, true)));
             files.extend(dockerignore::ignore_file(session, stack)?);
-            let text = stack.dockerfile(&command.unwrap_or_default(), first.port.unwrap_or(stack.port))?;
+            let port = kept.as_ref().and_then(container_port).or(first.port).unwrap_or(stack.port);
+            let text = stack.dockerfile(&command.unwrap_or_default(), port)?;
             files.push(("Dockerfile", text));
         } else if self.image.is_none() && dockerignore::exposes_env_file(session)? {
             notes.push("the Dockerfile can copy .env into the image; add `.env` to .dockerignore".to_owned());
         }
-        if !init.save(session, &app_file.text())? {
+        if kept.is_none() && !init.save(session, &app_file.text())? {
             for (name, text) in files {
                 session.note(&format!("would also write {name}:"));
                 text.lines().for_each(|line| session.note(&format!("  | {line}")));
@@ -94,6 +100,10 @@ impl StarterOptions {
             let purpose =
                 project.stack.as_ref().filter(|_| *name == "Dockerfile").map(|it| format!(" for {}", it.name));
             session.note(&format!("{did} {name}{}", purpose.unwrap_or_default()));
+        }
+        if kept.is_some() {
+            session.note(&format!("kept {}; deploy it with `{}`", init.file, init.deploy_command()));
+            return Ok(());
         }
         session.note(&format!("wrote {}; deploy it with `{}`", init.file, init.deploy_command()));
         for note in notes {
@@ -254,6 +264,21 @@ pub(super) fn app_name_from_dir(session: &Session<'_>, dir: &str) -> Result<Stri
 
 fn compose_file(session: &Session<'_>) -> Option<&'static str> {
     COMPOSE_FILES.into_iter().find(|it| session.path(it).exists())
+}
+
+/// Returns the first app of the existing app file that builds from this directory's Dockerfile, if that is missing.
+fn app_without_dockerfile(init: &Init, session: &mut Session<'_>) -> Option<appfile::App> {
+    if session.path("Dockerfile").symlink_metadata().is_ok() {
+        return None;
+    }
+    let source = file::apps(session, &init.file, &file::AppFileOptions::default()).ok()?;
+    let is_here = |path: &Path| path.strip_prefix(".").unwrap_or(path) == Path::new("Dockerfile");
+    source.apps().iter().find(|app| app.build.as_ref().is_some_and(|it| is_here(&it.recipe.dockerfile))).cloned()
+}
+
+fn container_port(app: &appfile::App) -> Option<u16> {
+    let port = app.definition.to_json().pointer("/container/portMappings/0/containerPort")?.as_u64()?;
+    u16::try_from(port).ok()
 }
 
 fn unknown_project(session: &Session<'_>) -> Error {
