@@ -623,6 +623,11 @@ impl<'a> Session<'a> {
         }
     }
 
+    /// Forgets the server's warnings since the last call, for a command that reports them itself.
+    pub(crate) fn discard_warnings(&self) {
+        drop(self.remote.get().map(Remote::take_warnings));
+    }
+
     /// Returns the server that is tried first.
     pub(crate) fn server(&self) -> Result<String> {
         Ok(self.remote()?.first_server().to_owned())

@@ -170,14 +170,21 @@ mod tests {
 
     #[test]
     fn every_entry_is_reached() {
+        // Building the parser is slow, so all lines share one.
+        let mut program = Cli::command();
+        let mut check = |line: &str, hint: &str| {
+            let words: Vec<String> = format!("ekiden {line}").split(' ').map(str::to_owned).collect();
+            let err = program.try_get_matches_from_mut(&words).unwrap_err();
+            assert!(redirect(&program, &words, &err).is_some_and(|it| it.to_string().contains(hint)), "{line}: {err}");
+        };
         for &(names, hint) in COMMANDS {
             for name in names.split(", ") {
-                assert!(error(name).contains(hint), "{name}: {}", error(name));
+                check(name, hint);
             }
         }
         for (command, options, hint) in OPTIONS {
             for option in options {
-                assert!(error(&format!("{command} {option} web")).contains(hint), "{command} {option}");
+                check(&format!("{command} {option} web"), hint);
             }
         }
     }

@@ -10,6 +10,7 @@ use crate::commands::change::{self, Accepted, Wait};
 use crate::commands::deploying::deploy;
 use crate::commands::inspect::status;
 use crate::error::{Error, Kind, Result};
+use crate::follow::OnCertainFailure;
 use crate::output::table::Tone;
 use crate::text;
 use clap::Args;
@@ -95,7 +96,8 @@ impl UpdateOptions {
         if deployed.is_empty() {
             return change::done(session, "set");
         }
-        change::finish(session, accepted, &self.wait).await
+        change::finish(session, accepted, &Wait { on_certain_failure: OnCertainFailure::Stop, ..self.wait.clone() })
+            .await
     }
 }
 
@@ -178,7 +180,7 @@ impl Update {
     }
 
     /// Updates the deployed apps in one deployment. Their images stay as they are.
-    async fn deploy(&self, session: &Session<'_>, force: bool) -> Result<Vec<Accepted>> {
+    async fn deploy(&self, session: &mut Session<'_>, force: bool) -> Result<Vec<Accepted>> {
         if let Some((path, body)) = self.restarting_secret() {
             return self.restart(session, path, body, force).await;
         }
@@ -192,6 +194,11 @@ impl Update {
             [("apps", json!(apps)), ("comment", json!(comment)), ("force", json!(force)), ("takeOver", json!(true))];
         let body = fields.into_iter().map(|(name, it)| (name.to_owned(), it)).collect();
         let (response, _) = session.request::<DeployResponse>(deploy::request(&body, deploy::random_key())).await?;
+        // The server checks the whole definition, but its other fields are not this command's concern.
+        session.discard_warnings();
+        for it in response.warnings.iter().filter(|it| it.path.contains("/env") || it.path.contains("/secrets")) {
+            session.note_toned("warning: ", Tone::Busy, &format!("{}: {}", it.path, it.message));
+        }
         let accepted = |id: &String| {
             let v3::Deployment { id: deployment_id, version, .. } = response.deployment.clone();
             let result = DeploymentResult { deployment_id, version };

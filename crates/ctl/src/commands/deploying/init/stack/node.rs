@@ -95,7 +95,8 @@ impl Manager {
             });
             let setup = format!("npm install --global pnpm@{major}");
             Self { name: "pnpm", setup, install: "pnpm install --frozen-lockfile", production: " --prod", ..npm }
-        } else if tree.has("yarn.lock") && (tree.has(".yarnrc.yml") || version("yarn").is_some_and(|it| it >= vec![2]))
+        } else if tree.has("yarn.lock")
+            && (tree.has(".yarnrc.yml") || version("yarn").is_some_and(|it| it.first() >= Some(&2)))
         {
             let setup = "npm install --global --force corepack && corepack enable".to_owned();
             Self { name: "yarn", setup, install: "yarn install --immutable", production: "", is_berry: true }

@@ -27,7 +27,8 @@ const SYSTEM_PACKAGES: [(&str, &[&str]); 4] = [
 pub(super) fn detect(tree: &Tree, procfile: &Procfile) -> Option<Stack> {
     let script = SCRIPTS.into_iter().find(|it| tree.has(it));
     let dependencies = Dependencies::read(tree);
-    let runs_script = procfile.main_command().is_some_and(|it| it.split_whitespace().any(|it| it.ends_with(".py")));
+    let runs_script =
+        procfile.main_command().is_some_and(|it| it.split_whitespace().any(|it| it.rsplit('.').next() == Some("py")));
     if dependencies.is_none() && script.is_none() && !runs_script && !tree.has("manage.py") {
         return None;
     }

@@ -87,7 +87,8 @@ impl Dependencies {
                  /tmp/requirements.txt \\\n    && rm -r /tmp/tool && pip install -r /tmp/requirements.txt"
             )
         };
-        let parser = if versions::numbers(python) < vec![3, 11] { "pip._vendor.tomli as tomllib" } else { "tomllib" };
+        let parser =
+            if versions::numbers(python)[..] < [3, 11][..] { "pip._vendor.tomli as tomllib" } else { "tomllib" };
         let install = match self.tool {
             Tool::Nothing => String::new(),
             Tool::Requirements => "pip install -r requirements.txt".to_owned(),
