@@ -393,7 +393,10 @@ services:
 ";
     let web = apps(&imported(text, &[(".env", "A=outside")], &[])).remove(1);
     let seen = json!([web["user"], web["tty"], web["env"], web["labels"]]);
-    assert_eq!(seen, json!(["u", null, { "B": "b" }, { "c": "d" }]));
+    assert_eq!(
+        seen,
+        json!(["u", null, { "B": "b" }, { "c": "d", "EKIDEN_RUNTIME_ENV": "none", "EKIDEN_REQUIRE_SERVICE_NAMES": "true" }])
+    );
 }
 
 #[test]
