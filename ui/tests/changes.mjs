@@ -187,7 +187,11 @@ browserTest("the app file editor numbers, colours and completes its text, and do
   await file.pressSequentially("{ ma");
   await choose("max");
   await file.pressSequentially("3, cpu: 50% }");
-  assert.match(await copyAll(file), /\n {4}autoscale: \{ max: 3, cpu: 50% \}$/);
+  for (const line of ["labels:", "team: pay"]) {
+    await file.press("Enter");
+    await file.pressSequentially(line);
+  }
+  assert.match(await copyAll(file), /\n {4}autoscale: \{ max: 3, cpu: 50% \}\n {4}labels:\n {6}team: pay$/);
   await file.press("Tab");
   assert.ok(!(await file.evaluate((it) => it.matches(":focus"))));
   await button(page, "Undo changes").click();

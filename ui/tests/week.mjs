@@ -156,7 +156,7 @@ const steps = {
   async "a YAML edit breaks the app, the overview names the cause, and a rollback fixes it"() {
     await tab("Configuration");
     const yaml = await copyAll(appFile);
-    assert.match(yaml, /^project: shop\napps:\n {2}web:\n {4}image: /);
+    assert.match(yaml, /^version: 2\nproject: shop\napps:\n {2}web:\n {4}image: /);
     await pasteAll(appFile, yaml.replace("cpus:", "cpsu:"));
     await page.getByRole("listitem").filter({ hasText: "did you mean cpus?" }).getByRole("button", { name: /^Line \d+, column 5$/ }).click();
     assert.equal(await copySelection(appFile), "cpsu");

@@ -3,7 +3,7 @@ import { type CompletionSource, acceptCompletion, autocompletion } from "@codemi
 import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
 import { json } from "@codemirror/lang-json";
 import { yaml } from "@codemirror/lang-yaml";
-import { HighlightStyle, bracketMatching, indentOnInput, syntaxHighlighting } from "@codemirror/language";
+import { HighlightStyle, bracketMatching, indentOnInput, indentService, syntaxHighlighting } from "@codemirror/language";
 import { Annotation, Compartment, type Extension } from "@codemirror/state";
 import { Decoration, EditorView, drawSelection, highlightActiveLineGutter, keymap, lineNumbers } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
@@ -70,10 +70,16 @@ const completeAppFile: CompletionSource = async ({ state, pos, explicit }) => {
   return found && (explicit || found.from < pos) ? { ...found, validFor: /^[\w.-]*$/ } : null;
 };
 
+/** The YAML grammar does not indent the line after a key that has no value yet. */
+const INDENT_AFTER_KEY = indentService.of((context, position) => {
+  const { text } = context.lineAt(position, -1);
+  return /^[^#]*:\s*$/.test(text) ? text.search(/[^\s-]/) + context.unit : undefined;
+});
+
 const LANGUAGES: Record<Options["language"], () => Extension> = {
   json,
   // Tab moves the focus unless a suggestion is shown.
-  yaml: () => [yaml(), autocompletion({ override: [completeAppFile], icons: false }), keymap.of([{ key: "Tab", run: acceptCompletion }])],
+  yaml: () => [yaml(), INDENT_AFTER_KEY, autocompletion({ override: [completeAppFile], icons: false }), keymap.of([{ key: "Tab", run: acceptCompletion }])],
 };
 
 /** When typing replaces coloured text, Chromium keeps the colour in an inline style, which the content security policy forbids. */

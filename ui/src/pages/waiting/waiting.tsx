@@ -30,10 +30,10 @@ function Waits({ it }: { it: AppSummary }) {
   const isOfFailures = it.status === "crash-looping" || it.status === "delayed";
   return (
     <Card tone="held" title={it.kind === "app" ? <a href={appHref(id)}>{id}</a> : id}
-      aside={<>{count(it.instances.missing, "instance")} missing since {clock(it.since)} ({span(now.value - Date.parse(it.since))}){it.restarts > 0 && `, ${count(it.restarts, "restart")}`}</>}
+      aside={<>{it.instances.missing > 0 && `${count(it.instances.missing, "instance")} missing `}since {clock(it.since)} ({span(now.value - Date.parse(it.since))}){it.restarts > 0 && `, ${count(it.restarts, "restart")}`}</>}
       actions={<>
         <StatusChip of={it} />
-        {it.nextRetryAt && <Act aria-label={`Retry now: ${id}`} onClick={() => void resetDelay(id)}>Retry now</Act>}
+        {it.nextRetryAt && <Act class="small" aria-label={`Retry now: ${id}`} onClick={() => void resetDelay(id)}>Retry now</Act>}
       </>}>
       {value && <Reasons of={value} needs={it} />}
       {isOfFailures && failure && <p>Last failure, on {failure.node} at {clock(failure.at)}: <strong>{failure.message}</strong></p>}
