@@ -138,7 +138,7 @@ constraints: [[a, IS, b]]",
 }
 
 #[test]
-fn expands_shared_volumes() {
+fn expands_and_shortens_shared_volumes() {
     let volume =
         |path, mode| json!({ "containerPath": path, "mode": mode, "shared": { "app": "cms", "name": "uploads" } });
     check_app(
@@ -147,6 +147,13 @@ fn expands_shared_volumes() {
   again: { path: /out, app: cms, volume: uploads }",
         &json!({ "container": { "volumes": [volume("/in", "RO"), volume("/out", "RW")] } }),
     );
+    let volumes = json!([volume("/in", "RO"), volume("/out", "RW")]);
+    let definition = json!({ "id": "/web", "container": { "docker": { "image": "x" }, "volumes": volumes } });
+    let expected = json!({
+        "uploads": { "path": "/in", "app": "cms", "readOnly": true },
+        "uploads-2": { "path": "/out", "app": "cms", "volume": "uploads" },
+    });
+    assert_eq!(crate::shorten::shorten(definition.as_object().unwrap()).unwrap()["volumes"], expected);
     for (volume, expected) in [
         ("{ path: /in, app: cms, size: 1GiB }", "exactly one of"),
         ("{ path: /in, volume: a, size: 1GiB }", "needs the `app`"),
