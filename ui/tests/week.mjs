@@ -231,9 +231,9 @@ const steps = {
     await menu("Apps");
     await follow(page, "New app");
     await click(page, "Paste a definition…");
-    await dialog.getByRole("textbox").fill(`name: shop\nservices:\n  worker:\n    image: ${IMAGE}\n    cap_drop: [ALL]\n    gpus: all\n`);
+    await dialog.getByRole("textbox").fill(`name: shop\nservices:\n  worker:\n    image: ${IMAGE}\n    cap_drop: [ALL]\n    blkio_config: { weight: 300 }\n`);
     await confirm("Import");
-    await page.locator(".notice", { hasText: "gpus was skipped" }).waitFor();
+    await page.locator(".notice", { hasText: "blkio_config was skipped" }).waitFor();
     assert.match(await copyAll(appFile), /^ {2}worker:$/m);
     const use = { cache: { type: "redis", image: "ekiden-test-redis:1", cpus: 0.01, mem: 64 } };
     const worker = { image: IMAGE, run: `echo "url=$REDIS_URL"; ${IDLE}`, cpus: 0.01, mem: 16, update: { minHealthyTime: "0s" }, use };
