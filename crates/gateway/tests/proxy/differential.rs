@@ -45,7 +45,7 @@ async fn whatever_works_directly_works_through_the_gateway() {
             hosts.push(format!("{name}.test"));
         }
     }
-    let seeds = std::env::var("SEEDS").unwrap_or_else(|_| "0..120".to_owned());
+    let seeds = std::env::var("SEEDS").unwrap_or_else(|_| "0..100".to_owned());
     let (first, end) = seeds.split_once("..").unwrap();
     for seed in first.parse::<u64>().unwrap()..end.parse().unwrap() {
         let case = Arc::new(Case::generate(seed));

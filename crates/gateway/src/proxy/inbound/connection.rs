@@ -2,6 +2,7 @@
 
 use super::client::{Client, Origin};
 use super::escaping::{PathFilter, Paths};
+use super::remainder::UPLOAD_WINDOW;
 use super::request::handle;
 use super::stream::ClientStream;
 use super::unparsed::Unparsed;
@@ -44,9 +45,8 @@ const STREAMS_MAX: u32 = 250;
 /// Streams that a client may cancel before the gateway has seen them. It can cancel all of its streams several times
 /// within one read, as a page does that is scrolled quickly.
 const CANCELLED_STREAMS_MAX: usize = 4 * STREAMS_MAX as usize;
-const STREAM_WINDOW: u32 = 1024 * 1024;
 /// Bounds the memory for one client's uploads.
-const CONNECTION_WINDOW: u32 = 8 * STREAM_WINDOW;
+const CONNECTION_WINDOW: u32 = 8 * UPLOAD_WINDOW;
 
 pub(super) async fn serve(worker: Rc<Worker>, io: Box<dyn Io>, is_http2: bool, origin: Origin, permit: Permit) {
     let activity = Arc::new(Activity::new(is_http2));
@@ -130,7 +130,7 @@ async fn serve_http2(client: &Rc<Client>, stream: ClientStream) {
         builder.max_header_list_size(header_bytes_max(client) as u32);
         &shared.stopping
     } else {
-        builder.max_concurrent_streams(STREAMS_MAX).initial_stream_window_size(STREAM_WINDOW);
+        builder.max_concurrent_streams(STREAMS_MAX).initial_stream_window_size(UPLOAD_WINDOW);
         builder
             .initial_connection_window_size(CONNECTION_WINDOW)
             .max_pending_accept_reset_streams(CANCELLED_STREAMS_MAX);

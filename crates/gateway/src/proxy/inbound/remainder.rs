@@ -15,9 +15,34 @@ use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 use tokio::time::timeout;
 
+/// The HTTP/2 window of each of a client's streams.
+pub(super) const UPLOAD_WINDOW: u32 = 1024 * 1024;
 /// How long a body is discarded in total, and how long it may pause meanwhile.
 const DISCARD: Duration = Duration::from_secs(30);
 const DISCARD_PAUSE: Duration = Duration::from_secs(2);
+/// How long an upload may pause before a response that waits for it is sent anyway.
+const HOLD_PAUSE: Duration = Duration::from_millis(500);
+
+/// Returns whether a client may never finish its upload once it has a successful response.
+///
+/// Some HTTP/2 clients, such as curl 7, stop reading then, and so miss the window updates that a large body needs.
+pub(super) fn would_stall(active: &Active) -> bool {
+    active.upload.size().is_some_and(|it| it > u64::from(UPLOAD_WINDOW))
+        && active.client.activity.is_http2
+        && !matches!(active.client.origin, Origin::Peer { .. })
+        && !active.upload.is_complete()
+}
+
+/// Sends the body on until it ends or pauses.
+pub(super) async fn hold_response(upload: &Upload, link: &mut Link) {
+    let sent = poll_fn(|cx| {
+        if let Link::Http1(connection, _) = link {
+            connection.drive(cx);
+        }
+        upload.poll_released(cx)
+    });
+    tokio::select! { () = sent => {}, () = upload.stalled(HOLD_PAUSE) => {} }
+}
 
 /// Ends a request after its response. `app` is the connection that takes its body, if that is still usable.
 pub(super) fn finish(active: Active, mut app: Option<(Link, Lease)>) {

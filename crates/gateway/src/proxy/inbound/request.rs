@@ -3,6 +3,7 @@
 use super::client::{Client, Origin};
 use super::local::{LocalResponse, respond};
 use super::plan::{Plan, plan};
+use super::remainder;
 use super::response::{Active, ResponseBody};
 use super::stream::ClientStream;
 use crate::proxy::call::{Failure, Hop, Report};
@@ -43,9 +44,11 @@ pub(super) fn handle(
                     Ok(reply) if reply.response.status().is_informational() => {
                         Box::pin(switch_protocols(&plan, &head, upgrade, reply, active)).await
                     }
-                    Ok(reply) => {
+                    Ok(mut reply) => {
                         if head.version != Version::HTTP_2 {
                             batch_write().await;
+                        } else if remainder::would_stall(&active) && reply.response.status().as_u16() < 400 {
+                            Box::pin(remainder::hold_response(&active.upload, &mut reply.link)).await;
                         }
                         forward(&plan, &head, reply, active)
                     }

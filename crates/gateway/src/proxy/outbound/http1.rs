@@ -142,7 +142,7 @@ impl Http1 {
     }
 
     /// Reads and writes as much as possible.
-    fn drive(&mut self, cx: &Context<'_>) {
+    pub(crate) fn drive(&mut self, cx: &Context<'_>) {
         self.driver.0.register(cx.waker());
         if self.connection.as_mut().is_some_and(|it| it.poll_unpin(&mut Context::from_waker(&self.waker)).is_ready()) {
             self.connection = None;

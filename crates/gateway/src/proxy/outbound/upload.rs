@@ -97,6 +97,10 @@ impl Upload {
         }
     }
 
+    pub(crate) fn size(&self) -> Option<u64> {
+        self.0.as_ref()?.borrow().size
+    }
+
     pub(crate) fn has_unknown_size(&self) -> bool {
         self.0.as_ref().is_some_and(|it| it.borrow().size.is_none())
     }
