@@ -100,7 +100,7 @@ fn new_readiness_check_applies_to_running_instances() {
 #[test]
 fn health_checks_target_the_right_address() {
     let http = |port| HealthKind::Http { path: "/ok".into(), port, tls: true, ignore_1xx: false };
-    let get_in = |host_network, host: &str, port| Probe::Http {
+    let get_in = |host_network: bool, host: &str, port| Probe::Http {
         get: HttpGet { host: host.into(), port, path: "/ok".into(), tls: true },
         ignore_1xx: false,
         forwarded_to: (port == 31_000 && !host_network).then_some(8080),
