@@ -36,6 +36,10 @@ fn describe(app: &App, fault: &Fault<'_>) -> (&'static str, String, String) {
             ("command", cause, fix)
         }
         Fault::Start(failure) => ("start", quote(&failure.text), start_fix(failure)),
+        Fault::OutOfMemory(failure) if spec.run.unlimited_memory => {
+            let cause = format!("node {} ran out of memory and killed the process", failure.node);
+            ("memory", cause, "set `mem` to what the app needs, so that it gets a node with enough".to_owned())
+        }
         Fault::OutOfMemory(_) => {
             let limit = spec.run.resources.memory_bytes >> 20;
             let cause = format!("the process exceeded its memory limit of {limit} MiB and was killed");
