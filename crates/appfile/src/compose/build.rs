@@ -48,7 +48,7 @@ impl AppBuilder<'_> {
         build.extend(platform.map(|it| ("platform".to_owned(), it.into())));
         self.put("build", if build.len() == 1 { build["context"].clone() } else { build.into() });
         let what =
-            "`ekiden deploy` builds it, and pushes it if `image` names a registry; only `ekiden dev` works without one";
+            "`ekiden deploy` builds it, and pushes it if `image` names a registry or else uploads it to the cluster";
         self.flag_for_review(key.at, "build", what);
     }
 

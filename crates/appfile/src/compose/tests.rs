@@ -182,8 +182,8 @@ fn check(service: &str, expect: &Value) {
 fn keys_keep_their_compose_meaning() {
     check("command: serve --name 'a b' $$HOME", &json!({ "args": ["serve", "--name", "a b", "$HOME"] }));
     check(
-        "entrypoint: [sh, -c]\ncommand: [echo 1]",
-        &json!({ "parameters": ["entrypoint=sh"], "args": ["-c", "echo 1"] }),
+        "entrypoint: [sh, -c]\ncommand: [serve 1]",
+        &json!({ "parameters": ["entrypoint=sh"], "args": ["-c", "serve 1"] }),
     );
     check("environment: [A=b=c, NO=no]", &json!({ "env": { "A": "b=c", "NO": "no" } }));
     check("environment: { V: 1.10, ON: true }", &json!({ "env": { "V": "1.1", "ON": "true" } }));

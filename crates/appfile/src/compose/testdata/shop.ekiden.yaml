@@ -17,7 +17,7 @@ defaults:
 
 apps:
   web:
-    # `ekiden deploy` builds it, and pushes it if `image` names a registry; only `ekiden dev` works without one.
+    # `ekiden deploy` builds it, and pushes it if `image` names a registry or else uploads it to the cluster.
     build: '.'
     instances: 2
     cpus: 0.5
