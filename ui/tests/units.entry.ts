@@ -45,3 +45,4 @@ export { scaledText } from "../src/lib/group-scale.ts";
 export { arrange, deploysOf, environmentLabel, health, isFirstDeploy, lastDeploy, locate, splitGroup, titleOf } from "../src/lib/projects.ts";
 export { environmentTargets, fieldDifferences, rollbackCommand, undoableApps } from "../src/lib/rollback.ts";
 export { deployMarks, trafficCharts, trafficTotals } from "../src/lib/traffic.ts";
+export { withoutWholeFiles } from "../src/lib/file-diff.ts";

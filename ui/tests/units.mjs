@@ -680,3 +680,11 @@ test("the policy form keeps, changes and removes a budget", () => {
   assert.equal(it.policyCommand("/pay", edit({ budget: "" }).policy), "ekiden auth policy set /pay");
   for (const budget of ["0", "$5", "-1"]) assert.deepEqual(Object.keys(edit({ budget }).errors), ["budget"]);
 });
+
+test("a difference shows the changed lines of a file, and otherwise its size", () => {
+  const shown = (before, after) => it.differences(before, after).flatMap(it.withoutWholeFiles);
+  assert.deepEqual(shown({ files: { "/a": { content: "a\nb\nc\n" } } }, { files: { "/a": { content: "a\nB\nc\n" } } }), [{ path: "files./a.content", before: "b", after: "B" }]);
+  assert.deepEqual(shown({ cpus: 1 }, { cpus: 2, files: { "/a": { content: "ää" }, "/b": { base64: "AP8=" } } }), [
+    { path: "cpus", before: 1, after: 2 }, { path: "files./a.content", after: "4 bytes" }, { path: "files./b.base64", after: "2 bytes" },
+  ]);
+});

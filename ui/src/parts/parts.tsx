@@ -5,6 +5,7 @@ import { type Role, may } from "../api/session.ts";
 import type { AppInstances } from "../api/types.ts";
 import { type Said, type Tone, isBlocked, said, tone } from "../status.ts";
 import { brief, type Difference } from "../lib/diff.ts";
+import { withoutWholeFiles } from "../lib/file-diff.ts";
 import { ago } from "../lib/format.ts";
 import { Icon, type IconName } from "../kit/icon.tsx";
 
@@ -156,7 +157,7 @@ export const Differences = ({ of }: { of: Difference[] }) =>
     <p class="muted">No differences.</p>
   ) : (
     <ul class="diff" aria-label="Changed fields">
-      {of.map((it) => (
+      {of.flatMap(withoutWholeFiles).map((it) => (
         <li key={it.path}>
           <span class="field">{it.path}</span>{" "}
           {it.before !== undefined && <del><span class="vh">was </span>{brief(it.before)}</del>}{" "}
