@@ -63,7 +63,9 @@ impl Version {
         default_runtime_env(fields, at);
         seed_volumes(fields);
         if is_on_bridge(fields) {
-            entries_of(fields, "ports").iter_mut().for_each(|port| unpublish(&mut port.node));
+            for port in entries_of(fields, "ports") {
+                unpublish(&mut port.node);
+            }
         }
         if let Some(check) = check {
             insert_at(fields, at, &["health"], check);

@@ -216,6 +216,7 @@ pub(crate) fn host_of(node: &NodeId) -> &str {
 
 /// The response that a client received.
 #[derive(Clone, Debug)]
+#[expect(clippy::large_enum_variant, reason = "nearly every outcome is the large variant")]
 pub enum ClientOutcome {
     /// Committed at this index.
     Done(u64, Result<Applied, Rejected>),

@@ -34,13 +34,13 @@ impl AppBuilder<'_> {
         if self.is_job() || labels.get("traefik.enable").is_some_and(|it| boolean(&it.node) == Some(false)) {
             return Vec::new();
         }
-        let (at, routes, cause) = match traefik_routes(&labels, ports.first().map_or(80, |it| it.1)) {
-            Some((at, routes)) => (at, routes, "Ekiden's gateway does not read Traefik's labels"),
-            None => {
-                let Some(&(at, port)) = exposed.iter().find(|it| !NOT_HTTP.contains(&it.1)) else { return Vec::new() };
-                let route = Route { host: format!("{}.example.com", name(self.service)), path: None, port };
-                (at, [route].into(), "only other apps can reach this port")
-            }
+        let of_traefik = traefik_routes(&labels, ports.first().map_or(80, |it| it.1));
+        let (at, routes, cause) = if let Some((at, routes)) = of_traefik {
+            (at, routes, "Ekiden's gateway does not read Traefik's labels")
+        } else {
+            let Some(&(at, port)) = exposed.iter().find(|it| !NOT_HTTP.contains(&it.1)) else { return Vec::new() };
+            let route = Route { host: format!("{}.example.com", name(self.service)), path: None, port };
+            (at, [route].into(), "only other apps can reach this port")
         };
         let what = format!("{cause}; to serve the app publicly, check and uncomment `ingress` in the app file");
         self.log.differs(at, what);

@@ -233,7 +233,7 @@ impl<'a> AppBuilder<'a> {
             }
             "healthcheck" => self.health(node),
             "dns" if self.project.services.len() > 1 => {
-                self.skip(key, "it would replace the resolver for service names; set the name servers on the nodes")
+                self.skip(key, "it would replace the resolver for service names; set the name servers on the nodes");
             }
             "deploy" => self.deploy(node),
             "scale" => self.instances(key),

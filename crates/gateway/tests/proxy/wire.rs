@@ -86,7 +86,7 @@ async fn fields(from: &mut (impl AsyncBufRead + Unpin)) -> io::Result<Fields> {
             return Ok(fields);
         } else if line.starts_with([' ', '\t']) {
             let value = fields.get_mut(&last).unwrap().last_mut().unwrap();
-            *value = format!("{value} {}", line.trim()).trim().to_owned();
+            format!("{value} {}", line.trim()).trim().clone_into(value);
         } else if let Some((name, value)) = line.split_once(':') {
             last = name.trim().to_ascii_lowercase();
             fields.entry(last.clone()).or_default().push(value.trim().to_owned());

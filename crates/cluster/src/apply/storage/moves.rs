@@ -108,7 +108,7 @@ impl Applier<'_> {
             }
             (MoveStep::Resume, MovePhase::Finishing) => self.enter_phase(id, current, MovePhase::Copying),
             (MoveStep::Switch, MovePhase::Finishing) if !self.state.is_mounted(&source) => {
-                self.switch(&source, current)
+                self.switch(&source, current);
             }
             (MoveStep::Fail(failure), _) => self.abort_moves_with(id, &MovePhase::Failed(failure)),
             _ => return Err(Rejected::NoChange),

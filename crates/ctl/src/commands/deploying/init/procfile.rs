@@ -75,7 +75,6 @@ fn last_command(line: &str) -> Option<usize> {
             (None | Some('"' | '`'), '\\') => {
                 characters.next();
             }
-            (Some(_), _) => {}
             (None, '\'' | '"' | '`') => quote = Some(character),
             (None, '(') if previous == '$' || depth > 0 => depth += 1,
             (None, ')') if depth > 0 => depth -= 1,
@@ -85,7 +84,7 @@ fn last_command(line: &str) -> Option<usize> {
             (None, '&') if matches!(previous, '>' | '<') => {}
             (None, '&') if characters.next_if(|it| it.1 == '&').is_some() => start = at + 2,
             (None, '&' | '|' | '(' | ')') => return None,
-            (None, _) => {}
+            _ => {}
         }
         previous = character;
     }
