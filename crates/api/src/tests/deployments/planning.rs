@@ -27,7 +27,7 @@ async fn plan_predicts_deploy() {
     assert_eq!((&a["launches"], &a["ends"], &a["stays"]), (&json!(2), &json!(2), &json!(0)));
     let b = &reported["apps"][1];
     assert_eq!((&b["action"], b.get("diff"), &b["launches"]), (&json!("create"), None, &json!(1)));
-    assert!(b["warnings"].to_string().contains("one instance"), "{b}");
+    assert_eq!(b.get("warnings"), None, "a new app has no downtime");
     assert_eq!(world.fake.state().index(), index, "nothing is written");
 
     let done = deploy(&world, wanted.clone(), &reported["token"]).await;
