@@ -44,7 +44,7 @@ wrote ekiden.yaml with 1 app; deploy it with `ekiden deploy --wait`
     check(
         &fake.changes().join("\n"),
         r#"
-POST /v3/deploy?strict=true {"apps":[{"id":"/demo/web","mem":128,"resourceLimits":{"mem":"unlimited"},"cpus":0.1,"container":{"docker":{"image":"ekiden-demo:1"},"type":"DOCKER","portMappings":[{"name":"http","containerPort":8080,"hostPort":0}]},"networks":[{"mode":"container/bridge"}],"labels":{"EKIDEN_RUNTIME_ENV":"none"}}]}"#,
+POST /v3/deploy?strict=true {"takeOver":true,"apps":[{"id":"/demo/web","mem":128,"resourceLimits":{"mem":"unlimited"},"container":{"docker":{"parameters":[{"key":"hostname","value":"web"}],"image":"ekiden-demo:1"},"type":"DOCKER","portMappings":[{"name":"http","containerPort":8080,"hostPort":0}]},"cpus":0.1,"networks":[{"mode":"container/bridge"}],"labels":{"EKIDEN_RUNTIME_ENV":"none"}}]}"#,
     );
     let again = user.run("", "init --from compose.yaml").await;
     assert!(again.contains("ekiden.yaml already exists") && again.ends_with("-- exit 6\n"), "{again}");
