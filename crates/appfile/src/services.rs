@@ -151,7 +151,8 @@ fn bind(
     let url = replicas.map_or(&template.url, |replicas| &replicas.url);
     if !insert_at(app, at, &["env", variable], Node::text(at, fill(url))) {
         let what = format!("`{}` sets {variable}, which `env` or another service also sets", entry.name);
-        return Err(Diagnostic::new(at, what).hint("remove that, or choose another name with `variable`"));
+        let hint = format!("delete {variable} from `env`, or give this service another name with `variable: NAME`");
+        return Err(Diagnostic::new(at, what).hint(hint));
     }
     let source = Node::map(at, [("source", Node::text(at, format!("{service}{PASSWORD_SUFFIX}")))]);
     if template.has_password() && !insert_at(app, at, &["secrets", &secret], source) {

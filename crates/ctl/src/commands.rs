@@ -145,7 +145,6 @@ pub enum CliCommand {
     #[command(subcommand)]
     Route(route::Route),
     /// Set the variables and secrets of apps
-    #[command(subcommand)]
     Config(config::Config),
     /// Manage secrets
     #[command(subcommand)]

@@ -25,11 +25,17 @@ pub(super) use variables::is_variable_name;
 
 use crate::client::session::Session;
 use crate::error::Result;
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 
-/// The subcommands of `ekiden config`.
+/// Set the variables and secrets of apps, or list them.
+#[derive(Clone, Debug, Args)]
+pub struct Config {
+    #[command(subcommand)]
+    command: Option<ConfigCommand>,
+}
+
 #[derive(Clone, Debug, Subcommand)]
-pub enum Config {
+enum ConfigCommand {
     /// Set variables and secrets, in the app file and on the running apps
     #[command(alias = "add")]
     Set(set::Set),
@@ -45,11 +51,12 @@ pub enum Config {
 
 impl Config {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        match self {
-            Self::Set(it) => it.run(session).await,
-            Self::Unset(it) => it.run(session).await,
-            Self::Import(it) => it.run(session).await,
-            Self::List(it) => it.run(session).await,
+        match &self.command {
+            Some(ConfigCommand::Set(it)) => it.run(session).await,
+            Some(ConfigCommand::Unset(it)) => it.run(session).await,
+            Some(ConfigCommand::Import(it)) => it.run(session).await,
+            Some(ConfigCommand::List(it)) => it.run(session).await,
+            None => list::List::default().run(session).await,
         }
     }
 }

@@ -66,6 +66,19 @@ async fn an_import_is_one_deployment_that_leaves_the_rest_of_the_app_alone() {
 }
 
 #[tokio::test]
+async fn an_import_keeps_secrets_and_skips_local_databases() {
+    let text = "project: demo\napps:\n  web:\n    image: a\n    env: { DB_PASSWORD: { secret: DB_PASSWORD } }\n    \
+                secrets: { DB_PASSWORD: { source: demo/web.db-password } }\n";
+    for (line, n_secrets_set) in [("config import", 0), ("config import --overwrite", 1)] {
+        let ((_dir, user), fake) = (project(text), cluster(None));
+        fs::write(user.dir.join(".env"), "A=1\nDB_PASSWORD=hush\nDATABASE_URL=postgres://localhost/a\n").unwrap();
+        let seen = fake.run_as(&user, line).await;
+        assert!(seen.contains("`use: { db: postgres }`") && !app_file(&user).contains("DATABASE_URL"), "{seen}");
+        assert_eq!(fake.changes().len(), n_secrets_set, "{seen}");
+    }
+}
+
+#[tokio::test]
 async fn a_new_value_of_a_secret_restarts_the_app() {
     let definition = json!({
         "id": "/demo/web",
@@ -116,7 +129,7 @@ async fn the_list_shows_what_a_deploy_would_lose() {
     let env = json!({ "A": "old", "KEY": { "secret": "k" } });
     let fake = cluster(Some(json!({ "env": env, "secrets": { "k": { "source": "/demo/k" } } })));
     check(
-        &fake.run_as(&user, "config list -o csv").await,
+        &fake.run_as(&user, "config -o csv").await,
         "
 -- stdout
 name,value,apps,note

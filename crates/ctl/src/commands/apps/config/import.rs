@@ -2,7 +2,7 @@
 
 use super::selection::Selection;
 use super::update::UpdateOptions;
-use super::variables::{Wanted, is_variable_name};
+use super::variables::{Wanted, is_variable_name, source};
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
 use crate::manifest::file;
@@ -22,13 +22,16 @@ pub struct Import {
     /// Store all values as secrets
     #[arg(short, long)]
     secret: bool,
+    /// Also replace the secrets that are already set, whose values cannot be read back
+    #[arg(long)]
+    overwrite: bool,
     #[command(flatten)]
     update: UpdateOptions,
 }
 
 const AFTER_HELP: &str = "\
-Values that look confidential become secrets, and the others are written to the app file; check with --dry-run. PORT \
-and the variables that `use` provides are skipped. The file is read as Compose reads it, so put a value that has `$` \
+Values that look confidential become secrets, and the others are written to the app file; check with --dry-run. PORT, \
+existing secrets, URLs of local databases and the variables that `use` provides are skipped. The file is read as Compose reads it, so put a value that has `$` \
 in single quotes.
 
   heroku config --shell | ekiden config import -";
@@ -37,7 +40,7 @@ impl Import {
     /// Returns `ekiden config import --secret --no-deploy FILE`.
     pub(crate) fn of_secrets(file: &str, dry_run: bool) -> Self {
         let update = UpdateOptions { no_deploy: true, dry_run, ..UpdateOptions::default() };
-        Self { source: file.to_owned(), secret: true, update }
+        Self { source: file.to_owned(), secret: true, overwrite: true, update }
     }
 
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -53,28 +56,39 @@ impl Import {
             let err = Error::new(Kind::Invalid, format!("cannot import {name}; nothing was changed"));
             return Err(warnings.into_iter().fold(err, Error::detail));
         }
+        if values.is_empty() {
+            return Err(Error::new(Kind::Invalid, format!("{name} has no variables")).hint("write NAME=VALUE lines"));
+        }
         let wanted: Vec<_> = values.into_iter().filter_map(|it| self.wanted(session, &selection, it)).collect();
         if wanted.is_empty() {
-            return Err(
-                Error::new(Kind::Invalid, format!("{name} has no variables to set")).hint("write NAME=VALUE lines")
-            );
+            return Err(Error::new(
+                Kind::Invalid,
+                format!("every variable of {name} was skipped; nothing was changed"),
+            ));
         }
         self.update.apply(session, &selection, wanted, true).await
     }
 
     fn wanted(&self, session: &mut Session<'_>, selection: &Selection, it: EnvValue) -> Option<(String, Wanted)> {
         let EnvValue { name, value, is_confidential } = it;
+        let is_local = ["//localhost", "@localhost", "//127.0.0.1", "@127.0.0.1"].iter().any(|it| value.contains(it));
+        let is_database = ["postgres", "mysql", "mariadb", "redis", "valkey"].iter().any(|it| value.starts_with(it));
+        let is_secret = selection.written.values().any(|definition| source(definition, &name).is_some());
         let reason = match name.as_str() {
             "PORT" => Some("Ekiden sets it to the app's port"),
             _ if selection.is_from_service(&name) => Some("a service in `use` provides it"),
             _ if !is_variable_name(&name) => Some("its name is not valid"),
+            _ if is_local && is_database => {
+                Some("it names a database on this machine; add one to the app file with `use: { db: postgres }`")
+            }
+            _ if is_secret && !self.overwrite => Some("it is already a secret; `--overwrite` replaces it"),
             _ => None,
         };
         if let Some(reason) = reason {
             session.note_toned("! ", Tone::Busy, &format!("{name} is skipped, because {reason}"));
             return None;
         }
-        if ["//localhost", "@localhost", "//127.0.0.1", "@127.0.0.1"].iter().any(|it| value.contains(it)) {
+        if is_local {
             session.note_toned("! ", Tone::Busy, &format!("{name} refers to localhost, which is the container itself"));
         }
         Some((name, if self.secret || is_confidential { Wanted::Secret(value) } else { Wanted::Plain(value) }))

@@ -11,7 +11,7 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// List the variables of apps, and where the app file and the cluster differ. Secrets show only their path.
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub struct List {
     #[command(flatten)]
     selection: SelectionOptions,
