@@ -52,7 +52,10 @@ fn describe(app: &App, fault: &Fault<'_>) -> (&'static str, String, String) {
         Fault::Exit(failure) => {
             let ended = failure.exit_code.map_or_else(|| quote(&failure.text), |it| format!("exit code {it}"));
             let cause = error_line(failure).map_or_else(|| ended.clone(), |line| format!("{ended} after `{line}`"));
-            ("exit", cause, format!("correct the error that `ekiden logs {id}` shows, and deploy again"))
+            let is_set = |name: &str| spec.run.env.contains_key(name) || spec.run.secret_env.contains_key(name);
+            let fix = error_line(failure).and_then(|line| missing_setting_fix(&line, is_set));
+            let read_logs = || format!("correct the error that `ekiden logs {id}` shows, and deploy again");
+            ("exit", cause, fix.unwrap_or_else(read_logs))
         }
         Fault::Port { closed, instead, is_host_port } => {
             let (cause, fix) = port(app, closed, *instead, *is_host_port);
@@ -69,6 +72,29 @@ fn describe(app: &App, fault: &Fault<'_>) -> (&'static str, String, String) {
             ("health", format!("the health check{check} fails: {}", quote(cause)), fix)
         }
     }
+}
+
+/// Returns how to set the variable or add the database that an error line says is missing.
+fn missing_setting_fix(line: &str, is_set: impl Fn(&str) -> bool) -> Option<String> {
+    const ABSENT: [&str; 9] =
+        ["keyerror", "not set", "not found", "not defined", "undefined", "missing", "required", "must ", "improperly"];
+    let is_variable = |word: &&str| {
+        let is_plain = word.starts_with(|it: char| it.is_ascii_uppercase()) && *word == word.to_ascii_uppercase();
+        is_plain && word.contains('_') && !word.starts_with("ERR_") && !word.ends_with("_NOT_FOUND") && !is_set(word)
+    };
+    if !ABSENT.iter().any(|phrase| line.to_ascii_lowercase().contains(phrase)) {
+        return None;
+    }
+    let of_django = (line.contains("settings.DATABASES") && !is_set("DATABASE_URL")).then_some("DATABASE_URL");
+    let mut words = line.split(|it: char| !it.is_ascii_alphanumeric() && it != '_');
+    Some(match of_django.or_else(|| words.find(is_variable))? {
+        "DATABASE_URL" => "add a database with `use: { db: postgres }` in the app file, and deploy again".to_owned(),
+        "REDIS_URL" => "add Redis with `use: { cache: redis }` in the app file, and deploy again".to_owned(),
+        name => format!(
+            "{name} is not set; run `ekiden config set {name}=VALUE`, or `ekiden config set --generate {name}` for a \
+             random secret"
+        ),
+    })
 }
 
 fn image_fix(failure: &Failure, is_rejected: bool) -> String {
@@ -152,4 +178,27 @@ fn error_line(failure: &Failure) -> Option<String> {
 
 fn quote(text: &str) -> String {
     clip(text.trim(), QUOTE_BYTES_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_only_the_variables_that_are_missing() {
+        for (line, expect) in [
+            ("KeyError: 'SECRET_KEY'", Some("--generate SECRET_KEY")),
+            ("Error: SESSION_SECRET is not set", Some("SESSION_SECRET=VALUE")),
+            ("KeyError: 'DATABASE_URL'", Some("use: { db: postgres }")),
+            ("ImproperlyConfigured: settings.DATABASES is improperly configured", Some("use: { db: postgres }")),
+            ("IS_SET must be a URL", None),
+            ("Error [ERR_MODULE_NOT_FOUND]: missing package", None),
+            ("KeyError: 'name'", None),
+            ("cannot parse MY_FILE", None),
+        ] {
+            let fix = missing_setting_fix(line, |name| name == "IS_SET");
+            assert_eq!(fix.is_some(), expect.is_some(), "{line}: {fix:?}");
+            assert!(fix.unwrap_or_default().contains(expect.unwrap_or_default()), "{line}");
+        }
+    }
 }
