@@ -7,6 +7,9 @@ use super::read::Object;
 use model::settings::{AppSettings, SettingValue as _, Words};
 use model::{CheckPort, HealthCheck, HealthKind, PortSpec};
 
+/// Marathon's timeout of a health check.
+const DEFAULT_TIMEOUT_S: u64 = 20;
+
 const KNOWN: &[&str] = &[
     "command",
     "delaySeconds",
@@ -65,14 +68,15 @@ fn check(problems: &mut Problems, object: &Object, ports: &[PortSpec]) -> Option
         mesos: protocol?.starts_with("MESOS_"),
         grace_ms: seconds(problems, "gracePeriodSeconds", 0, 300),
         interval_ms: seconds(problems, "intervalSeconds", 1, 60),
-        timeout_ms: seconds(problems, "timeoutSeconds", 1, 20),
+        timeout_ms: seconds(problems, "timeoutSeconds", 1, DEFAULT_TIMEOUT_S),
         max_failures: object.int(problems, "maxConsecutiveFailures", 0, 1_000_000).unwrap_or(3) as u32,
         delay_ms: seconds(problems, "delaySeconds", 0, 15),
     };
     if check.ipv6 && matches!(check.kind, HealthKind::Command { .. }) {
         problems.invalid(&object.at("ipProtocol"), "only applies to network checks");
     }
-    if object.get("timeoutSeconds").is_some() && check.timeout_ms > check.interval_ms {
+    // A stored definition has the default written out, and comes back with every partial update.
+    if check.timeout_ms != DEFAULT_TIMEOUT_S * 1000 && check.timeout_ms > check.interval_ms {
         problems.suspicious(
             &object.at("timeoutSeconds"),
             "is longer than intervalSeconds: a slow probe delays the next one",
