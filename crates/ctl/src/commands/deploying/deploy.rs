@@ -15,9 +15,13 @@ use clap::Args;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
+use std::time::Duration;
 use wire::codes::Code;
 use wire::v2::{AppSingle, DeploymentResult};
 use wire::v3::DeployResponse;
+
+/// Enough for an ordinary rollout, such as the one that `ekiden config set` has just started.
+const RUNNING_DEPLOYMENT_WAIT: Duration = Duration::from_mins(2);
 
 /// Create or update apps from app files.
 #[derive(Clone, Debug, Args)]
@@ -69,7 +73,8 @@ impl DeployWait {
 
 const AFTER_HELP: &str = "\
 The file is an app's complete definition: omitted fields revert to their defaults. All apps go into one deployment, \
-and either all are accepted or none. With a version 2 app file, it replaces a failing deployment of the same apps.
+and either all are accepted or none. With a version 2 app file, it replaces a failing deployment of the same apps, \
+and --wait waits up to two minutes for any other.
 
 Apps that have `build` are built with the Docker CLI first, and pushed if their `image` names a registry. Otherwise \
 the layers that the cluster lacks are uploaded to it. With --no-build, they run the tag in `image` if it names a \
@@ -92,6 +97,9 @@ impl Deploy {
             wanted.body.insert("force".to_owned(), true.into());
         }
         let builds = self.build_images(session, &mut wanted).await?;
+        if self.waits_for_deployments(&wanted) {
+            session.wait_for_locks(RUNNING_DEPLOYMENT_WAIT.min(self.wait.wait.timeout));
+        }
         let before = fetch_existing(session, &wanted.ids).await?;
         let deployed = match self.send(session, &wanted).await {
             Err(err) if !builds.is_empty() && err.code.as_deref() == Some(Code::KeyTaken.name()) => {
@@ -128,6 +136,10 @@ impl Deploy {
         change::finish_with_urls(session, accepted, &self.wait.of(&wanted), &wanted.ids).await
     }
 
+    fn waits_for_deployments(&self, wanted: &PreparedDeploy) -> bool {
+        wanted.is_version_2() && self.wait.wait.is_wanted && !self.force
+    }
+
     /// Puts the final image of each app that has `build` into the request.
     async fn build_images(&self, session: &mut Session<'_>, wanted: &mut PreparedDeploy) -> Result<Builds> {
         if self.build.no_build {
@@ -143,6 +155,7 @@ impl Deploy {
         wanted.set_images(&builds.pending_images());
         let dry_run = Request::post("/v3/plan", Value::Object(wanted.body.clone()).to_string());
         match session.request::<wire::v3::Plan>(self.order.reading.care.apply_to(dry_run)).await {
+            Ok((plan, _)) if self.waits_for_deployments(wanted) && is_locked(&plan) => {}
             // A repeated request is answered even while its own deployment holds the lock.
             Ok((plan, _)) if self.idempotency_key.is_none() => wanted.check_accepted(session, plan)?,
             Err(err) if err.kind != Kind::Locked => return Err(wanted.locate_errors(err)),
@@ -179,6 +192,10 @@ impl Deploy {
             session.note(&format!("{id}  {line}"));
         }
     }
+}
+
+fn is_locked(plan: &wire::v3::Plan) -> bool {
+    plan.refused.as_ref().is_some_and(|problem| problem.code == Code::Locked.name())
 }
 
 /// Builds an idempotent deploy request.
