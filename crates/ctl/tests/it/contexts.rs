@@ -46,7 +46,7 @@ async fn trusts_server_with_custom_ca() {
     let url = tls_proxy(&fake).await;
     let ca = certificate("ca.pem");
     let seen = User::default().run(&url, &format!("task list --ca-file {}", ca.display())).await;
-    check(&seen, "-- stderr\nNo tasks.\n-- exit 0\n");
+    check(&seen, "-- stderr\nNo tasks. `ekiden status` shows why an app has none.\n-- exit 0\n");
     let unknown = User::default().run(&url, "task list").await.replace(&url, "https://fake");
     assert!(
         unknown.contains("error: cannot verify the server's certificate: its certificate was issued by an unknown CA"),
@@ -72,7 +72,10 @@ async fn context_add_confirms_unknown_ca_once() {
     assert!(no.contains("print the same fingerprint? [y/N] ") && no.ends_with("exit 69\n"), "{no}");
     let yes = person("y").run("", &add).await;
     assert!(yes.ends_with("-- exit 0\n"), "{yes}");
-    check(&job.run("", "task list").await, "-- stderr\nNo tasks.\n-- exit 0\n");
+    check(
+        &job.run("", "task list").await,
+        "-- stderr\nNo tasks. `ekiden status` shows why an app has none.\n-- exit 0\n",
+    );
 
     let fingerprint = no.split("with the fingerprint ").nth(1).and_then(|it| it.get(..32)).expect("a fingerprint");
     let named = job.run("", &format!("{add} --force --ca-fingerprint {fingerprint}")).await;
@@ -130,14 +133,23 @@ prod,http://prod,-,
 -- exit 0
 ",
     );
-    check(&run(&user, "task list --context prod").await, "-- stderr\nNo tasks.\n-- exit 0\n");
+    check(
+        &run(&user, "task list --context prod").await,
+        "-- stderr\nNo tasks. `ekiden status` shows why an app has none.\n-- exit 0\n",
+    );
     let by_name = User { vars: vec![("EKIDEN_CONTEXT", "prod".to_owned())], ..user.clone() };
-    check(&run(&by_name, "task list").await, "-- stderr\nNo tasks.\n-- exit 0\n");
+    check(
+        &run(&by_name, "task list").await,
+        "-- stderr\nNo tasks. `ekiden status` shows why an app has none.\n-- exit 0\n",
+    );
     check(
         &run(&by_name, "context use prod").await,
         "-- stderr\nswitched to context prod (http://prod)\nwarning: EKIDEN_CONTEXT is set and takes precedence\n-- exit 0\n",
     );
-    check(&run(&user, "task list").await, "-- stderr\nNo tasks.\n-- exit 0\n");
+    check(
+        &run(&user, "task list").await,
+        "-- stderr\nNo tasks. `ekiden status` shows why an app has none.\n-- exit 0\n",
+    );
     check(
         &run(&user, "task list --context prd").await,
         "-- stderr\nerror: context `prd` not found\n  hint: did you mean `prod`?\n-- exit 66\n",

@@ -659,7 +659,7 @@ async fn falls_back_to_second_server() {
         &seen,
         "
 -- stderr
-No tasks.
+No tasks. `ekiden status` shows why an app has none.
 -- exit 0
 ",
     );

@@ -28,8 +28,8 @@ pub struct Logs {
     /// Stream new lines until Ctrl-C
     #[arg(short, long)]
     follow: bool,
-    /// Show only the last N lines [default: 100 with --follow, otherwise all]
-    #[arg(short = 'n', long, value_name = "N")]
+    /// Show only the last N lines [default: 100 with --follow, otherwise all]; without N, the same as --follow
+    #[arg(short = 'n', long, value_name = "N", num_args = 0..=1, default_missing_value = "")]
     tail: Option<String>,
     /// Show only lines since this time: 10m, 2h or 2026-11-28T12:00:00Z
     #[arg(long, value_name = "TIME")]
@@ -101,14 +101,16 @@ impl Logs {
     }
 
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let is_bare_tail = self.tail.as_deref() == Some("");
+        let logs = if is_bare_tail { Self { follow: true, tail: None, ..self.clone() } } else { self.clone() };
         if self.id.is_some() || self.deployment.is_some() || !self.instances.is_empty() {
-            return self.print_all(session).await;
+            return logs.print_all(session).await;
         }
         let id = short_names::local_scope(session).ok_or_else(|| {
             Error::new(Kind::Usage, "no app given, and this directory has no app file with a project")
                 .hint("name an app or group, as in `ekiden logs /demo/web`; `ekiden app list` lists them")
         })?;
-        Self { id: Some(id), ..self.clone() }.print_all(session).await
+        Self { id: Some(id), ..logs }.print_all(session).await
     }
 
     async fn print_all(&self, session: &mut Session<'_>) -> Result<()> {

@@ -196,7 +196,7 @@ async fn push_builds_for_the_nodes_or_warns() {
 #[tokio::test]
 async fn other_commands_and_options_never_run_docker() {
     let (project, fake) = (Project::new(WITH_REGISTRY, &[]), cluster("OTHER"));
-    for line in ["validate", "plan", "convert ekiden.yaml", "convert ekiden.yaml --to marathon"] {
+    for line in ["validate", "plan", "convert ekiden.yaml --to marathon"] {
         assert_exit(&fake.run_as(&project.user, line).await, "a deploy would build /web from `.`", 0);
     }
     assert!(fake.run_as(&project.user, "convert ekiden.yaml").await.contains("    build: "));

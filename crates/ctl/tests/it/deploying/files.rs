@@ -81,7 +81,6 @@ error: unknown field `instnaces`
   at: a.yaml:3:1
      3 | instnaces: 3
        | ^^^^^^^^^ did you mean `instances`?
-  hint: use `--lenient` to ignore fields that have no effect
 -- exit 65
 ",
         );

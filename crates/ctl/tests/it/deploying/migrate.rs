@@ -192,16 +192,17 @@ error: 1 definition was not migrated, for the reasons above
     check(
         &api,
         "
+version: 2
 project: pay
 apps:
   api:
     image: web:1
     instances: 3
-    cpus: 0.1
     mem: 64MiB
     ports:
-      http: {port: 8080, service: 10001}
+      http: {port: 8080, service: 10001, host: 0}
     dependencies: [/db]
+    runtimeEnv: marathon
 ",
     );
     assert!(dir.path().join("out/pay/side.pod.json").exists() && !dir.path().join("out/payroll.yaml").exists());

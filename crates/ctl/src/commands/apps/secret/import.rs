@@ -39,7 +39,7 @@ pub struct Import {
 
 const AFTER_HELP: &str = "\
 Sets the secrets that `ekiden init --from` refers to in the app file. Pass the same options to both commands. Values are read \
-as Compose reads them, and are never printed. Running apps get a new value when they are next deployed or restarted.
+as Compose reads them, and are never printed. Running apps get a new value when their instances are next replaced.
 
 With a .env file, this is the same as `ekiden config import --secret --no-deploy FILE`.";
 

@@ -26,6 +26,6 @@ impl List {
             return session.json(&value["tasks"]);
         }
         let table = super::table(session, &list.tasks);
-        session.table(&table, "No tasks.")
+        session.table(&table, "No tasks. `ekiden status` shows why an app has none.")
     }
 }
