@@ -6,6 +6,7 @@ pub(crate) use failures::{diagnosis_lines, failure_lines, repeats};
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
+use crate::commands::inspect::status;
 use crate::error::{Error, Kind, Result};
 use crate::progress::Progress;
 use clap::Args;
@@ -365,6 +366,10 @@ async fn poll_app(session: &Session<'_>, change: &Change, version: &str) -> Resu
     let done = match info.app.instances {
         0 => "is stopped",
         _ if settings.job_schedule.is_set() => "is scheduled",
+        // A rollback restores a release job's definition without running it.
+        _ if settings.is_job() && info.last_task_failure.is_some() && has_failed(session, &id).await => {
+            "did not run again; its last run failed"
+        }
         _ if settings.is_job() => "is done",
         _ => "is live",
     };
@@ -372,6 +377,10 @@ async fn poll_app(session: &Session<'_>, change: &Change, version: &str) -> Resu
         return Ok(AppProgress { id, count: String::new(), done, failure });
     }
     Ok(AppProgress { id, count: count(&info, change.instances), done, failure })
+}
+
+async fn has_failed(session: &Session<'_>, job: &str) -> bool {
+    status::summary(session, job).await.is_ok_and(|(summary, _)| summary.how.status == "failed")
 }
 
 /// Polls a pod's status.

@@ -188,6 +188,7 @@ fn report(
     }
     if failure.is_none() {
         urls::warn(session, routes);
+        urls::note_local_ca(session, routes);
     }
     if session.is_json() {
         let word = match failed {

@@ -2,13 +2,16 @@
 
 use super::selection::{Selection, SelectionOptions};
 use super::variables;
+use crate::client::remote::Request;
 use crate::client::session::Session;
+use crate::commands::apps::secret;
 use crate::error::Result;
 use crate::output::table::Table;
 use clap::Args;
 use serde::Serialize;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use wire::v3;
 
 /// List the variables of apps, and where the app file and the cluster differ. Secrets show only their path.
 #[derive(Clone, Debug, Default, Args)]
@@ -30,7 +33,12 @@ struct Row {
 impl List {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let selection = self.selection.select(session, false)?;
-        let rows = rows(&selection, &selection.deployed(session).await?);
+        let mut rows = rows(&selection, &selection.deployed(session).await?);
+        for row in rows.iter_mut().filter(|row| row.note.is_none()) {
+            if has_outdated_secret(session, row).await {
+                row.note = Some("runs with an earlier value until it restarts");
+            }
+        }
         if session.is_json() {
             return session.json(&rows);
         }
@@ -41,6 +49,12 @@ impl List {
         }
         session.table(&table, "No variables. Set one with `ekiden config set NAME=VALUE`.")
     }
+}
+
+async fn has_outdated_secret(session: &Session<'_>, row: &Row) -> bool {
+    let Some(path) = &row.secret else { return false };
+    let found = session.request::<v3::Secret>(Request::get(secret::path(path))).await;
+    found.is_ok_and(|(secret, _)| secret.users.iter().any(|it| it.outdated.is_some() && row.apps.contains(&it.app)))
 }
 
 fn rows(selection: &Selection, deployed: &BTreeMap<String, Value>) -> Vec<Row> {

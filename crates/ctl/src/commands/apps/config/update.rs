@@ -79,9 +79,7 @@ impl UpdateOptions {
             write(&session.path(&file.name), file)?;
         }
         let accepted = update.deploy(session, self.force).await.map_err(|err| match &selection.file {
-            Some(file) => {
-                err.detail(format!("{} has the change, but the running apps do not; it is safe to retry", file.name))
-            }
+            Some(file) => err.detail(format!("{} has the change, but the running apps do not have it yet", file.name)),
             None => err,
         })?;
         update.print(session, selection, &deployed, "");

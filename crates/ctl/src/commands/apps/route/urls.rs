@@ -30,6 +30,14 @@ pub(crate) fn warn(session: &mut Session<'_>, routes: &[Route]) -> bool {
     !causes.is_empty()
 }
 
+/// Says how to trust the certificates that `ekiden dev` issues, if a route has one.
+pub(crate) fn note_local_ca(session: &mut Session<'_>, routes: &[Route]) {
+    let is_local = |route: &Route| route.host.as_ref().is_some_and(|host| host.ends_with(".localhost"));
+    if routes.iter().any(|route| route.tls == "auto" && route.warning.is_none() && is_local(route)) {
+        session.note("the certificate is from a local CA: trust local-ca/ca.pem in the data directory of `ekiden dev`");
+    }
+}
+
 /// Returns the routes of these apps or groups. Errors give none: older servers have no routes, and the caller's output
 /// is useful without them.
 pub(crate) async fn of(session: &Session<'_>, paths: &[impl AsRef<str>]) -> Vec<Route> {
