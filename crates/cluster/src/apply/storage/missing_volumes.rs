@@ -150,15 +150,17 @@ impl Applier<'_> {
         }
     }
 
-    /// Returns the existing app that `spec` replaces: one that leaves in the same change, or a service whose user
-    /// switches to `spec`.
+    /// Returns the existing app that `spec` replaces: one that leaves in the same change, or a service or the owner of
+    /// a shared volume whose user switches to `spec`.
     fn renamed_app(&self, spec: &AppSpec, targets: &Targets) -> Option<Predecessor> {
         let removed = targets.apps.iter().filter(|it| matches!(it, Target::Removed(_))).map(Target::app);
         let leaving = removed.chain(&targets.dropped).filter_map(|id| self.state.apps.get(id));
-        let mut candidates = leaving.chain(self.abandoned_services(spec, targets));
+        let others = leaving.chain(self.abandoned_services(spec, targets));
+        let others = others.filter(|old| is_same_kind(&old.current.spec, spec));
+        let mut candidates = others.chain(self.abandoned_owners(spec, targets));
         candidates.find_map(|old| {
             let volumes: Vec<_> = self.state.active_volumes(old).filter(|it| !it.unused).map(Arc::clone).collect();
-            let is_same = is_same_kind(&old.current.spec, spec) && !names_other_data(&old.current.spec, spec);
+            let is_same = !names_other_data(&old.current.spec, spec);
             let cause = MissingCause::Renamed { from: old.id.clone() };
             (is_same && !volumes.is_empty()).then(|| Predecessor { app: spec.id.clone(), cause, volumes })
         })
@@ -173,6 +175,19 @@ impl Applier<'_> {
             let used =
                 before.current.spec.policy.dependencies.iter().filter_map(|it| self.state.live_app(&it.as_app()));
             abandoned.extend(used.filter(|old| !user.uses_service(&old.current.spec)));
+        }
+        abandoned
+    }
+
+    /// Returns the apps whose volumes the sharers of the new `owner` had at the same paths before this change.
+    fn abandoned_owners(&self, owner: &AppSpec, targets: &Targets) -> Vec<&Arc<App>> {
+        let mut abandoned = Vec::new();
+        for sharer in targets.apps.iter().filter_map(Target::spec) {
+            let Some(before) = self.state.live_app(&sharer.id) else { continue };
+            for new in sharer.shared_volumes().filter(|new| sharer.id.sibling(&new.app) == owner.id) {
+                let old = before.current.spec.shared_volumes().find(|old| old.container_path == new.container_path);
+                abandoned.extend(old.and_then(|old| self.state.live_app(&sharer.id.sibling(&old.app))));
+            }
         }
         abandoned
     }

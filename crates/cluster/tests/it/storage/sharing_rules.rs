@@ -57,6 +57,23 @@ fn owner_and_volume_stay_while_a_sharer_needs_them() {
 }
 
 #[test]
+fn renamed_owner_waits_for_the_data_instead_of_giving_its_sharers_an_empty_volume() {
+    let mut cluster = shop();
+    let old = volume(&cluster, WEB).id;
+    let mut worker = worker(2);
+    let Volume::Shared(mount) = &mut worker.run.volumes[0] else { panic!("the worker has one shared volume") };
+    mount.app = "api".to_owned();
+    let mut renamed = owner("/shop/api");
+    renamed.run.image = "another-repository".to_owned();
+    cluster.submit(put(vec![renamed, worker])).unwrap();
+    cluster.settle();
+    let missing = &cluster.app("/shop/api").missing;
+    assert_eq!((missing[0].id, &missing[0].cause), (old, &MissingCause::Renamed { from: id(WEB) }));
+    assert!(mounted(&cluster, WORKER).iter().all(|volume| *volume == old));
+    assert_eq!(cluster.state.reservations().count(), 1);
+}
+
+#[test]
 fn rollback_removes_the_owner_only_together_with_its_sharers() {
     let mut together = cluster();
     let deployment = together.submit(put(vec![owner(WEB), worker(1)])).unwrap().deployment.unwrap();
