@@ -153,6 +153,12 @@ fn upgrade_keeps_the_meaning_in_every_style() {
 }
 
 #[test]
+fn upgrade_edits_a_shared_check_at_its_anchor() {
+    let text = "x-h: &h { http: / }\napps: { web: { image: x, ports: { a: 80 }, health: *h } }\n";
+    assert!(upgraded(text).contains("&h { http: /, interval: 1m }"));
+}
+
+#[test]
 fn upgrade_refuses_to_change_an_environment() {
     let text = "apps: { web: { image: x, ports: { a: 80 } } }\nenvironments: { e: { apps: { web: { network: n } } } }";
     assert!(upgrade_file(text, &Templates::default()).unwrap_err().message.ends_with("/web would change"));

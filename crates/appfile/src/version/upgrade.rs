@@ -30,7 +30,11 @@ pub fn upgrade_file(text: &str, templates: &Templates) -> Result<Option<String>,
     for _ in 0..EDITS_MAX {
         let Some(edit) = file_edits(&tree::parse(&upgraded)?.to_json()).into_iter().next() else { break };
         let edited = text_edit::apply(&upgraded, &edit);
-        upgraded = edited.ok_or_else(|| failure(&format!("`{}` cannot be written", edit.path.join("."))))?;
+        let stuck = || {
+            let hint = "if that is part of a YAML alias, write it out and run the command again";
+            failure(&format!("`{}` cannot be written", edit.path.join("."))).hint(hint)
+        };
+        upgraded = edited.ok_or_else(stuck)?;
     }
     let environments = entries(&file["environments"]).map(|(name, _)| Some(name.clone()));
     for environment in std::iter::once(None).chain(environments) {
@@ -83,13 +87,15 @@ fn file_edits(file: &Value) -> Vec<Edit> {
     if file["version"] != 2 {
         edits.push(Edit::new(&["version"], json!(2)).first());
     }
+    // An alias can be edited only at its anchor, which may be an app or a health check.
+    for (name, shared) in entries(file).filter(|(name, _)| name.starts_with("x-")) {
+        let is_check = ["http", "https", "tcp", "command"].iter().any(|kind| shared[kind].is_string());
+        let inner = if is_check { slow_down(shared) } else { app_edits(shared, &[]) };
+        edits.extend(inner.into_iter().map(|edit| edit.inside(&[name])));
+    }
     let mut add = |path: &[&str], layer: &Value, below: &[&Value]| {
         edits.extend(app_edits(layer, below).into_iter().map(|edit| edit.inside(path)));
     };
-    // An alias can be edited only at its anchor.
-    for (name, shared) in entries(file).filter(|(name, _)| name.starts_with("x-")) {
-        add(&[name], shared, &[]);
-    }
     let defaults = &file["defaults"];
     let mut lacking = Map::new();
     add(&["defaults"], defaults, &[]);
