@@ -130,7 +130,10 @@ impl Data {
 
     fn volumes_dir(&self, request: &TakeSnapshotRequest) -> Result<PathBuf, String> {
         let dir = request.reservation.map(|it| self.inner.dirs.reservation_dir(it)).filter(|it| it.is_dir());
-        dir.ok_or_else(|| "the app has no dump command, and no volume on the disk of this node".to_owned())
+        dir.ok_or_else(|| {
+            "the app has no dump command, and no volume on the disk of this node; for a shared volume, name its owner"
+                .to_owned()
+        })
     }
 
     /// Archives an app's volumes while its container is paused.

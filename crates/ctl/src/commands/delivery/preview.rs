@@ -66,13 +66,17 @@ pub(crate) struct PreviewSelector {
     /// The pull request number or the preview's name [default: the CI job's pull request]
     #[arg(value_parser = text::id)]
     name: Option<String>,
+    /// The pull request number, as for `preview up`
+    #[arg(long, value_name = "NUMBER", conflicts_with = "name")]
+    pr: Option<u64>,
     #[command(flatten)]
     place: PreviewGroup,
 }
 
 impl PreviewSelector {
     async fn path(&self, session: &Session<'_>) -> Result<String> {
-        let name = self.name.clone().map_or_else(|| detect_pr(session, "specify its number, such as 1423"), Ok)?;
+        let name = self.name.clone().or_else(|| self.pr.map(|number| number.to_string()));
+        let name = name.map_or_else(|| detect_pr(session, "specify its number, such as 1423"), Ok)?;
         self.place.path(session, &name).await
     }
 }

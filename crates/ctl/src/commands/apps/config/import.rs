@@ -15,7 +15,7 @@ use std::fs::File;
 /// Set the variables of a .env file, in the app file and on the running apps.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
-pub struct Import {
+pub(crate) struct Import {
     /// The file with NAME=VALUE lines; `-` reads stdin
     #[arg(id = "files", value_name = "FILE", default_value = ".env")]
     source: String,

@@ -15,7 +15,7 @@ use wire::v3;
 
 /// List the variables of apps, and where the app file and the cluster differ. Secrets show only their path.
 #[derive(Clone, Debug, Default, Args)]
-pub struct List {
+pub(super) struct List {
     #[command(flatten)]
     selection: SelectionOptions,
 }

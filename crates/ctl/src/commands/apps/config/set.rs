@@ -11,7 +11,7 @@ use clap::Args;
 /// Set variables and secrets, in the app file and on the running apps.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
-pub struct Set {
+pub(super) struct Set {
     /// The variables; a name alone takes its value from stdin
     #[arg(value_name = "NAME[=VALUE]", required = true)]
     assignments: Vec<String>,

@@ -8,7 +8,7 @@ use clap::Args;
 
 /// Remove variables from the app file and from the running apps. Their secrets stay in the cluster, for rollbacks.
 #[derive(Clone, Debug, Args)]
-pub struct Unset {
+pub(super) struct Unset {
     /// The names of the variables
     #[arg(value_name = "NAME", required = true)]
     variables: Vec<String>,

@@ -95,7 +95,8 @@ impl Import {
         }
         print(session, &plan, "set")?;
         if !outdated.is_empty() {
-            session.note(&format!("deploy or restart these apps to use the new values: {}", text::list(outdated)));
+            session
+                .note(&format!("these apps keep the old values until `ekiden app restart`: {}", text::list(outdated)));
         }
 
         let set: BTreeSet<&str> = to_set.iter().map(|it| it.0).collect();

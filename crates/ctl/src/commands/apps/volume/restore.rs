@@ -64,6 +64,10 @@ impl Restore {
         let app = body.app.as_ref().unwrap_or(&volumes[0].app);
         let is_current = |it: &StoredVolume| it.app == *app && matches!(it.status.as_str(), "in-use" | "unused");
         if list.volumes.iter().any(|it| is_current(it) && !body.volumes.contains(&it.id)) {
+            if volumes.iter().any(|it| it.reason.as_deref() == Some("replaced")) {
+                let warning = format!("this undoes an earlier import or restore of {app}");
+                session.note_toned("warning: ", Tone::Busy, &warning);
+            }
             notice::replaced(session, app, list.retention_seconds);
             session.confirm(&format!("Switch {app} to the restored data?"))?;
         }
