@@ -478,9 +478,9 @@ impl<'a> Session<'a> {
         self.lock_timeout.is_some()
     }
 
-    /// Makes later changes wait for running deployments, unless `--wait-for-lock` sets another time.
-    pub(crate) fn wait_for_locks(&mut self, timeout: Duration) {
-        self.lock_timeout.get_or_insert(timeout);
+    /// Makes later changes wait for running deployments, as `--wait-for-lock` does.
+    pub(crate) const fn wait_for_locks(&mut self, timeout: Duration) {
+        self.lock_timeout = Some(timeout);
     }
 
     pub(crate) const fn is_quiet(&self) -> bool {

@@ -731,6 +731,21 @@ async fn a_crash_is_shown_once_while_the_deployment_continues() {
 }
 
 #[tokio::test]
+async fn only_a_version_2_file_waits_for_a_running_deployment() {
+    let locked = json!({ "type": "", "title": "Locked", "status": 409, "detail": "held", "code": "E0301", "hint": "" });
+    for (version, options, code) in [("version: 2\n", "--wait", 0), ("version: 2\n", "", 6), ("", "--wait", 6)] {
+        let fake = FakeServer::new()
+            .on("GET /v2/apps/demo/web", 200, single(&serving("/demo/web", 3, 3, V2)))
+            .on("POST /v3/deploy?strict=true", 409, &locked)
+            .on("POST /v3/deploy?strict=true&waitForLock=0ms", 202, deployed(&[]))
+            .on(&format!("GET /v3/deployments/{ID}"), 200, deployment("succeeded", 3, 0, &[]));
+        let file = format!("{version}project: demo\napps: {{ web: {{ image: web:2 }} }}");
+        let seen = deploy(&fake, &User::default(), &file, options).await;
+        assert!(seen.ends_with(&format!("-- exit {code}\n")), "{seen}");
+    }
+}
+
+#[tokio::test]
 async fn only_a_version_2_file_stops_at_a_certain_failure() {
     let failing = |certain: bool, task: &str| {
         let mut state = with_diagnostics(deployment("running", 0, 2, &["/demo/web: last failure on vm-2: exited"]));

@@ -97,11 +97,14 @@ impl Deploy {
             wanted.body.insert("force".to_owned(), true.into());
         }
         let builds = self.build_images(session, &mut wanted).await?;
-        if self.waits_for_deployments(&wanted) {
-            session.wait_for_locks(RUNNING_DEPLOYMENT_WAIT.min(self.wait.wait.timeout));
-        }
         let before = fetch_existing(session, &wanted.ids).await?;
         let deployed = match self.send(session, &wanted).await {
+            Err(err)
+                if self.waits_for_deployments(session, &wanted) && err.code.as_deref() == Some(Code::Locked.name()) =>
+            {
+                session.wait_for_locks(RUNNING_DEPLOYMENT_WAIT.min(self.wait.wait.timeout));
+                self.send(session, &wanted).await?
+            }
             Err(err) if !builds.is_empty() && err.code.as_deref() == Some(Code::KeyTaken.name()) => {
                 self.replay(session, &builds, &mut wanted).await?
             }
@@ -136,8 +139,8 @@ impl Deploy {
         change::finish_with_urls(session, accepted, &self.wait.of(&wanted), &wanted.ids).await
     }
 
-    fn waits_for_deployments(&self, wanted: &PreparedDeploy) -> bool {
-        wanted.is_version_2() && self.wait.wait.is_wanted && !self.force
+    fn waits_for_deployments(&self, session: &Session<'_>, wanted: &PreparedDeploy) -> bool {
+        wanted.is_version_2() && self.wait.wait.is_wanted && !session.waits_for_locks()
     }
 
     /// Puts the final image of each app that has `build` into the request.
@@ -155,7 +158,7 @@ impl Deploy {
         wanted.set_images(&builds.pending_images());
         let dry_run = Request::post("/v3/plan", Value::Object(wanted.body.clone()).to_string());
         match session.request::<wire::v3::Plan>(self.order.reading.care.apply_to(dry_run)).await {
-            Ok((plan, _)) if self.waits_for_deployments(wanted) && is_locked(&plan) => {}
+            Ok((plan, _)) if self.waits_for_deployments(session, wanted) && is_locked(&plan) => {}
             // A repeated request is answered even while its own deployment holds the lock.
             Ok((plan, _)) if self.idempotency_key.is_none() => wanted.check_accepted(session, plan)?,
             Err(err) if err.kind != Kind::Locked => return Err(wanted.locate_errors(err)),
