@@ -349,7 +349,7 @@ fn errors_have_position_and_suggestion() {
         ),
         (
             "apps: { web: { image: x, volumes: { a: { path: /a } } } }",
-            "f:1:37: `a` must have exactly one of `size`, `from`, `driver` and `secret`; `size` creates a persistent volume, `from` mounts a host path, `driver` uses a Docker volume plugin, and `secret` mounts one of the app's `secrets`",
+            "f:1:37: `a` must have exactly one of `size`, `app`, `from`, `driver` and `secret`; `size` creates a persistent volume, `app` mounts that of another app, `from` mounts a host path, `driver` uses a Docker volume plugin, and `secret` mounts one of the app's `secrets`",
         ),
         (
             "apps: [{ id: /a }]\nid: /b\n",

@@ -208,6 +208,8 @@ impl Stack {
         let file = fs::read_to_string(repository(EXAMPLE).join("ekiden.yaml")).expect("the example has an app file");
         let changes = [
             ("build: .", format!("image: {}", image(version))),
+            // The writers call each instance directly.
+            ("http: 8000", "http: { port: 8000, host: 0 }".to_owned()),
             // The backup and the nightly job must not become due during the test.
             ("0 4 * * *", "0 4 29 2 *".to_owned()),
             ("30 3 * * *", "30 3 29 2 *".to_owned()),

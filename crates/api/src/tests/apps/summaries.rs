@@ -98,6 +98,10 @@ async fn shows_full_summary_of_one_app() {
         crash,
         json!({
             "id": "/crash", "kind": "app", "status": "crash-looping", "reason": "exit code 3", "restarts": 2, "waits": true,
+            "diagnosis": {
+                "app": "/crash", "kind": "exit", "cause": "exit code 3", "certain": false,
+                "fix": "correct the error that `ekiden logs /crash` shows, and deploy again",
+            },
             "instances": {
                 "wanted": 1, "missing": 1, "staged": 0, "running": 0, "healthy": 0, "unhealthy": 0, "lost": 0, "checked": true,
             },

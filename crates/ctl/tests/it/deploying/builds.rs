@@ -199,7 +199,7 @@ async fn other_commands_and_options_never_run_docker() {
     for line in ["validate", "plan", "convert ekiden.yaml --to marathon"] {
         assert_exit(&fake.run_as(&project.user, line).await, "a deploy would build /web from `.`", 0);
     }
-    assert!(fake.run_as(&project.user, "convert ekiden.yaml").await.contains("    build: "));
+    assert!(fake.run_as(&project.user, "convert ekiden.yaml").await.contains("build: ."));
     assert_exit(&fake.run_as(&project.user, "plan --detailed-exit-code").await, "would build", 2);
     for line in ["plan --out saved", "release create", "app add ekiden.yaml"] {
         assert_exit(&fake.run_as(&project.user, line).await, "`--image", 64);
