@@ -13,5 +13,6 @@ pub(crate) mod response;
 pub(crate) mod socket;
 pub(crate) mod stream;
 pub mod subscribers;
+pub(crate) mod times;
 pub mod ui;
 pub mod user;

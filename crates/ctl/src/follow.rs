@@ -6,7 +6,6 @@ pub(crate) use failures::{diagnosis_lines, failure_lines, repeats};
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
-use crate::commands::inspect::status;
 use crate::error::{Error, Kind, Result};
 use crate::progress::Progress;
 use clap::Args;
@@ -14,7 +13,7 @@ use failures::{FailureLog, has_details};
 use std::time::Duration;
 use tokio::time::Instant;
 use wire::v2::{AppInfo, AppSingle, PodStatus, Queue, QueueItem};
-use wire::v3::{Change, Diagnosis, FailureDiagnostics, InstanceCounts};
+use wire::v3::{AppSummary, Change, Diagnosis, FailureDiagnostics, InstanceCounts};
 
 /// Options for waiting for a deployment.
 #[derive(Clone, Debug, Default, Args)]
@@ -380,7 +379,8 @@ async fn poll_app(session: &Session<'_>, change: &Change, version: &str) -> Resu
 }
 
 async fn has_failed(session: &Session<'_>, job: &str) -> bool {
-    status::summary(session, job).await.is_ok_and(|(summary, _)| summary.how.status == "failed")
+    let found = session.request::<AppSummary>(Request::get(format!("/v3/apps{job}"))).await;
+    found.is_ok_and(|(summary, _)| summary.how.status == "failed")
 }
 
 /// Polls a pod's status.

@@ -1,10 +1,10 @@
 //! `GET /v3/audit`: the merged audit logs of all servers.
 
 use crate::context::Api;
-use crate::observability::logs::parse_time_ns;
 use crate::transport::error::Error;
 use crate::transport::request::Request;
 use crate::transport::response::ok;
+use crate::transport::times::parse_time_ns;
 use axum::response::Response;
 use cluster::Timestamp;
 use futures::future::join_all;

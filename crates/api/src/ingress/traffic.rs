@@ -1,10 +1,10 @@
 //! Turns traffic counters into rates and percentiles, and serves `GET /v3/traffic`.
 
 use crate::context::Api;
-use crate::observability::logs::parse_time_ns;
 use crate::transport::error::Error;
 use crate::transport::request::Request;
 use crate::transport::response::ok;
+use crate::transport::times::parse_time_ns;
 use axum::response::Response;
 use cluster::{AppId, Timestamp};
 use control::TrafficPeriod;

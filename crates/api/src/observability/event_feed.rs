@@ -4,7 +4,6 @@
 //! server with `Last-Event-ID`. If events it missed are no longer available, it gets a reset event or the deployment's
 //! current status.
 
-use super::logs::parse_time_ns;
 use crate::context::Api;
 use crate::deployments::manage::{find, id, is_known_locally, report, wait_until_finished};
 use crate::shared::event_cache::Position;
@@ -12,6 +11,7 @@ use crate::transport::error::Error;
 use crate::transport::request::Request;
 use crate::transport::response::streamed;
 use crate::transport::subscribers::Subscription;
+use crate::transport::times::parse_time_ns;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use cluster::{DeploymentId, Event, PathId, Principal, State, Timestamp};

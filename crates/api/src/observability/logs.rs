@@ -8,6 +8,7 @@ use crate::transport::error::{Error, Missing};
 use crate::transport::request::Request;
 use crate::transport::response::streamed;
 use crate::transport::subscribers::Subscription;
+use crate::transport::times::parse_time_ns;
 use axum::response::Response;
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
@@ -213,20 +214,6 @@ async fn query(api: &Api, request: &Request) -> Result<LogQuery, Error> {
         return Err(Error::Argument(what.to_owned()));
     }
     Ok(query)
-}
-
-/// Parses a timestamp, or a duration before `now_ns`.
-pub(crate) fn parse_time_ns(text: &str, now_ns: u64) -> Option<u64> {
-    let number = text.trim_end_matches(|it: char| it.is_ascii_alphabetic());
-    let unit_s = match &text[number.len()..] {
-        "s" => 1,
-        "m" => 60,
-        "h" => 3_600,
-        "d" => 86_400,
-        _ => return time::parse_nanos(text),
-    };
-    let ago: u64 = number.parse::<u64>().ok()?.checked_mul(unit_s)?.checked_mul(1_000_000_000)?;
-    Some(now_ns.saturating_sub(ago))
 }
 
 fn parse_cursor(text: &str) -> Option<LogCursors> {

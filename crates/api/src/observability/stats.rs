@@ -1,11 +1,11 @@
 //! `GET /v3/stats`: current and past resource usage of instances, measured by the agents.
 
-use super::logs::parse_time_ns;
 use crate::context::Api;
 use crate::shared::stats_query::{TotalUsage, aggregate};
 use crate::transport::error::{Error, Missing};
 use crate::transport::request::Request;
 use crate::transport::response::ok;
+use crate::transport::times::parse_time_ns;
 use axum::response::Response;
 use background::agents::{GatheredUsage, gather, usage_at};
 use cluster::{AppId, InstanceId, NodeId, State, Timestamp};

@@ -1,3 +1,5 @@
+//! Tests of the defaults of version 2, and of upgrades to it.
+
 use crate::{Overrides, Templates, Version, build_app_file, check, export, read, upgrade_file};
 use serde_json::{Value, json};
 use wire::definition;
