@@ -310,6 +310,7 @@ fn names_a_registry(file: &File) -> Vec<String> {
 }
 
 /// Checks that the UI has at most twelve direct packages, so that they stay reviewable, each pinned to one version.
+/// The editor is published as one package per module, and counts once.
 fn unpinned_packages(package: &Value) -> Vec<String> {
     const PACKAGES_MAX: usize = 12;
     let kinds = ["dependencies", "devDependencies", "optionalDependencies", "peerDependencies"];
@@ -317,8 +318,11 @@ fn unpinned_packages(package: &Value) -> Vec<String> {
     let is_exact = |it: &str| it.split('.').count() == 3 && it.chars().all(|it| it.is_ascii_digit() || it == '.');
     let loose = named.iter().filter(|(_, version)| !is_exact(text(version)));
     let mut wrong: Vec<_> = loose.map(|(name, version)| format!("{name} {version} is not an exact version")).collect();
-    if named.len() > PACKAGES_MAX {
-        wrong.push(format!("{} packages, at most {PACKAGES_MAX}", named.len()));
+    let is_of_editor = |name: &str| name.starts_with("@codemirror/") || name.starts_with("@lezer/");
+    let counted: BTreeSet<&str> =
+        named.iter().map(|(name, _)| if is_of_editor(name) { "codemirror" } else { name.as_str() }).collect();
+    if counted.len() > PACKAGES_MAX {
+        wrong.push(format!("{} packages, at most {PACKAGES_MAX}", counted.len()));
     }
     wrong
 }
