@@ -8,6 +8,8 @@ export const APP_LABELS = {
   drainTimeoutS: "EKIDEN_DRAIN_TIMEOUT",
   /** How long to wait before the stop signal, so that another proxy notices. */
   stopDelayS: "EKIDEN_STOP_DELAY",
+  /** `port` sets `PORT` to the first container port, `marathon` sets `HOST` and `PORT` to the node's address and port, and `none` sets neither. Defaults to `port` in a version 2 file, and otherwise to `marathon`. */
+  runtimeEnv: "EKIDEN_RUNTIME_ENV",
   /** The deployment fails if it makes no progress for this long; 0 disables the deadline. */
   deadlineS: "EKIDEN_DEPLOYMENT_DEADLINE",
   /** Whether to roll back a failed deployment. */
@@ -18,6 +20,14 @@ export const APP_LABELS = {
   deregisterAfterFailures: "EKIDEN_LEAVE_AFTER",
   /** More short names of the app, separated by commas. */
   serviceAliases: "EKIDEN_SERVICE_ALIASES",
+  /** Whether a deploy fails if a node has no gateway that provides service names. By default, it fails for an app of a version 2 file whose variables name another app. */
+  requireServiceNames: "EKIDEN_REQUIRE_SERVICE_NAMES",
+  /** Whether running instances receive traffic while none is healthy. */
+  routeUnhealthy: "EKIDEN_ROUTE_UNHEALTHY",
+  /** Apps of the same group, separated by commas. In a deployment step, this app waits until they run, healthy or not. */
+  startsAfter: "EKIDEN_STARTS_AFTER",
+  /** Whether an app's health check commands are a program and its arguments, quoted as in a shell but run without one. */
+  healthExec: "EKIDEN_HEALTH_EXEC",
   /** The fewest instances, at least 1. */
   autoscaleMin: "EKIDEN_AUTOSCALE_MIN",
   /** The most instances. Required. */
@@ -48,6 +58,8 @@ export const APP_LABELS = {
   releaseExec: "EKIDEN_RELEASE_EXEC",
   /** A name that apps share if their images are built from one source. They wait for each other's release commands. */
   buildSource: "EKIDEN_BUILD_SOURCE",
+  /** The persistent volumes that start with the image's files, separated by spaces. Set by a volume's `seed`. */
+  seededVolumes: "EKIDEN_SEED_VOLUMES",
   /** The snapshot that new volumes start from, such as `/staging-db@latest`. */
   dataSnapshot: "EKIDEN_DATA",
   /** A shell command in the container that writes the app's data to stdout, such as `pg_dump app`. */

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 /// Functions whose text is only returned to the caller or compared with, although their signatures do not show it.
-const NOT_STORED: [&str; 4] = ["can_never_start", "format_amount", "shared_directory", "unknown_app"];
+const NOT_STORED: [&str; 5] = ["can_never_start", "format_amount", "need", "shared_directory", "unknown_app"];
 
 /// Returns whether a function only words rejections.
 fn stores_no_text(signature: &str) -> bool {
