@@ -569,7 +569,9 @@ fn error_of(status: StatusCode, problem: Problem, retry_after: Option<&str>) -> 
     let err = status_error(status, ErrorBody { message, details, deployments }, retry_after);
     // The CLI's own hint takes precedence over the server's.
     let is_for_people = Code::parse(&code).is_none_or(|it| !CLIENT_ERROR_CODES.contains(&it));
-    let hint = err.hint.clone().or_else(|| is_for_people.then(|| hint.into()));
+    // A pin's message already has the command, with the real path instead of a placeholder.
+    let is_repeated = err.message.contains("`ekiden unpin ");
+    let hint = err.hint.clone().or_else(|| (is_for_people && !is_repeated).then(|| hint.into()));
     Error { code: Some(code.into()), hint, ..err }
 }
 

@@ -483,6 +483,10 @@ impl<'a> Session<'a> {
         self.lock_timeout = Some(timeout);
     }
 
+    pub(crate) const fn is_csv(&self) -> bool {
+        matches!(self.output, Output::Csv)
+    }
+
     pub(crate) const fn is_quiet(&self) -> bool {
         self.quiet
     }

@@ -130,6 +130,15 @@ async fn app_show_suggests_rollback_after_failed_deployment() {
 }
 
 #[tokio::test]
+async fn app_versions_show_comments_except_in_csv() {
+    let mut new = version(V2, "succeeded", true);
+    new["comment"] = json!("ekiden config: DEBUG");
+    let fake = FakeServer::new().on("GET /v3/apps/demo/web/versions", 200, json!({ "versions": [new] }));
+    assert!(fake.run("app versions /demo/web").await.contains("current  ekiden config: DEBUG\n"));
+    assert!(!fake.run("app versions /demo/web -o csv").await.contains("DEBUG"));
+}
+
+#[tokio::test]
 async fn app_versions_show_author_and_outcome() {
     let mut new = version(V2, "failed", true);
     new["requestedBy"] = json!({ "name": "anna" });

@@ -28,9 +28,15 @@ impl Versions {
             let newest: Vec<&Value> = value["versions"].as_array().into_iter().flatten().take(self.limit).collect();
             return session.json(&newest);
         }
-        let mut table = Table::new(&["VERSION", "AGE", "INSTANCES", "IMAGE", "BY", "COMMIT", "DEPLOYMENT", ""]);
-        for it in list.versions.iter().take(self.limit) {
-            table.row(row(session, it));
+        let shown = || list.versions.iter().take(self.limit);
+        let has_comments = !session.is_csv() && shown().any(|it| it.provenance.comment.is_some());
+        let mut heading = vec!["VERSION", "AGE", "INSTANCES", "IMAGE", "BY", "COMMIT", "DEPLOYMENT", ""];
+        heading.extend(has_comments.then_some("COMMENT"));
+        let mut table = Table::new(&heading);
+        for it in shown() {
+            let mut cells = row(session, it);
+            cells.extend(has_comments.then(|| it.provenance.comment.as_deref().unwrap_or("-").into()));
+            table.row(cells);
         }
         session.table(&table, "No versions.")
     }
