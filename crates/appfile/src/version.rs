@@ -136,7 +136,7 @@ fn unpublish(port: &mut Node) {
 }
 
 /// Returns a check of the port behind the first route, if the app has no checks. Without one, a deploy would succeed
-/// although nothing answers there. The user has not asked for the check, so it never kills an instance.
+/// although nothing listens there. The user has not asked for the check, so it never kills an instance.
 fn check_of_route(app: &Node) -> Option<Node> {
     if ["health", "healthChecks", "readinessChecks"].iter().any(|name| app.get(name).is_some()) {
         return None;

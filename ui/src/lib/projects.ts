@@ -127,7 +127,7 @@ export function locate(projects: Project[], path: string): { project: Project; e
   return around && { project: around, environment: around.environments.find(hasApps)! };
 }
 
-/** A name that tells an environment from the project's others. */
+/** A name that distinguishes an environment from the project's others. */
 export const environmentLabel = (project: Project, it: ProjectEnvironment): string =>
   project.environments.some((other) => other !== it && other.name === it.name) ? it.group : it.name || "default";
 

@@ -34,7 +34,7 @@ export function variables(app: App, edits: VariableEdits): Variable[] {
   });
 }
 
-/** Adds edits. One that restores what is stored is dropped. */
+/** Adds edits. An edit that restores the stored value is dropped. */
 export function withEdits(app: App, edits: VariableEdits, more: [string, VariableEdit][]): VariableEdits {
   return new Map([...new Map([...edits, ...more])].filter(([name, it]) => (it ? it.isSecret || it.value !== stored(app, name) : stored(app, name) !== undefined)));
 }

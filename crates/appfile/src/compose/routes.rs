@@ -9,7 +9,7 @@ use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-/// The ports of well-known servers that do not speak HTTP.
+/// The ports of well-known servers that do not use HTTP.
 const NOT_HTTP: [u16; 12] = [22, 25, 53, 1433, 2181, 3306, 5432, 5672, 6379, 9092, 11211, 27017];
 
 /// A suggested route.

@@ -159,7 +159,7 @@ impl Deploy {
         let dry_run = Request::post("/v3/plan", Value::Object(wanted.body.clone()).to_string());
         match session.request::<wire::v3::Plan>(self.order.reading.care.apply_to(dry_run)).await {
             Ok((plan, _)) if self.waits_for_deployments(session, wanted) && is_locked(&plan) => {}
-            // A repeated request is answered even while its own deployment holds the lock.
+            // A repeated request succeeds even while its own deployment holds the lock.
             Ok((plan, _)) if self.idempotency_key.is_none() => wanted.check_accepted(session, plan)?,
             Err(err) if err.kind != Kind::Locked => return Err(wanted.locate_errors(err)),
             _ => {}

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// TCP does not tell a half-close from a close, but a client that half-closes does so right after its request.
+/// A half-close and a close look the same in TCP, but a client that half-closes does so right after its request.
 const HALF_CLOSE_MS: u64 = 100;
 /// How long a response may pause after a half-close, before the client is assumed to have left after all.
 const HALF_CLOSED_IDLE_MS: u64 = 60_000;

@@ -54,7 +54,7 @@ impl Unparsed {
         response
     }
 
-    /// Hyper tells the kinds of parse errors apart only in their messages.
+    /// Hyper distinguishes the kinds of parse errors only in their messages.
     fn reason(&self) -> &'static str {
         let message = self.error.to_string();
         match self.status {
@@ -70,7 +70,7 @@ impl Unparsed {
         }
     }
 
-    /// Returns what is known about the request, for the access log.
+    /// Returns the known parts of the request, for the access log.
     fn describe(&self, id: String) -> access_log::Request {
         let bytes = self.bytes.as_deref().unwrap_or_default();
         let mut words = words(bytes);

@@ -4,7 +4,7 @@ use crate::error::{Error, Kind, Result};
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 
-/// What is left of an ID's 63 characters per segment after a dot and a hash.
+/// The 63 characters of an ID's segment, minus a dot and an eight-digit hash.
 const READABLE_CHARS_MAX: usize = 54;
 
 /// What the user wants for a variable.

@@ -41,7 +41,7 @@ pub(super) async fn add_changed(
         let written = app.definition.to_json();
         let files = match written.as_object().map(definition::check) {
             Some(Ok((checked, _))) => checked.files,
-            // The server reports what is wrong with the files. The rest of the definition is not used.
+            // The server reports errors in the files. The rest of the definition is not used.
             _ => serde_json::from_value(written[KEY].clone()).unwrap_or_default(),
         };
         let original = files_of(session, &base, &name).await?;
