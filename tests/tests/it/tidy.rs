@@ -4,7 +4,6 @@
 //! examples are built with `concat!` so that this file passes the rules.
 
 mod links;
-mod words;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
