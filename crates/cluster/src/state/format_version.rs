@@ -26,7 +26,7 @@ use model::{AppSpec, GroupUpdate, Settings, VolumeChange};
 /// | 9 | the lost nodes counted by the node-loss circuit breaker |
 /// | 10 | no backoff for instances that die with their host |
 /// | 11 | release commands that block launches; retained volumes and staged restores; secrets inherited from a preview's base; reworded failure messages |
-/// | 12 | the constants below that have this value |
+/// | 12, 13 | the constants below that have these values |
 pub use model::FORMAT_VERSION;
 
 /// The format version that stores the servers in the state.

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 pub const MEMBERS_MAX: usize = 7;
 
 /// The newest format version that this binary reads. `cluster::state::format_version` lists what each version adds.
-pub const FORMAT_VERSION: u32 = 12;
+pub const FORMAT_VERSION: u32 = 13;
 
 /// A server's addresses and disk identity.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
