@@ -201,8 +201,8 @@ pub enum Mutant {
 }
 
 impl Mutant {
-    /// Every bug, with the checkers that may detect it (the intended one first) and the seed that last did. `sim
-    /// --mutants` regenerates the seeds.
+    /// Every bug, with the checkers that may detect it (the intended one first) and the seed that last did.
+    /// `UPDATE_EXPECT=1 make test ONLY=every_injected_bug` records new seeds.
     pub const ALL: &'static [(Self, &'static [&'static str], u64)] = &[
         (Self::AckBeforeSync, &["agreement", "durability", "progress", "uniqueness"], 1),
         (Self::ForgetfulDisk, &["recovery", "agreement", "durability"], 1),

@@ -4,7 +4,6 @@
 //! sim --seed 7              replay one seed; print its trace and any violated invariant
 //! sim --seeds 1..1000       run many seeds on all cores; seeds from 1000000 simulate hours
 //! sim … --mutant NAME       inject a bug (see tests/src/mutants.rs)
-//! sim --mutants             find the first seed that detects each injected bug
 //! ```
 //!
 //! Exits with 0 if all invariants hold, 1 on a violation and 2 on a usage error.
@@ -13,8 +12,7 @@ use std::io::Write as _;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
-use tests::check::Violation;
-use tests::mutants::{Mutant, SEEDS_PER_MUTANT};
+use tests::mutants::Mutant;
 use tests::sim::world::{RunResult, RunStats, simulate};
 
 fn main() -> ExitCode {
@@ -28,9 +26,6 @@ fn main() -> ExitCode {
         Some(it) => it,
         None => None,
     };
-    if args.iter().any(|it| it == "--mutants") {
-        return all_mutants();
-    }
     let quiet = args.iter().any(|it| it == "--quiet");
     if let Some(seed) = value("--seed").and_then(|it| it.parse().ok()) {
         return run_seed(seed, mutant, quiet);
@@ -42,7 +37,7 @@ fn main() -> ExitCode {
 }
 
 fn usage() -> ExitCode {
-    eprintln!("usage: sim --seed N [--quiet] | --seeds A..B  [--mutant NAME] | --mutants");
+    eprintln!("usage: sim --seed N [--quiet] | --seeds A..B  [--mutant NAME]");
     ExitCode::from(2)
 }
 
@@ -55,27 +50,6 @@ fn run_seed(seed: u64, mutant: Option<Mutant>, quiet: bool) -> ExitCode {
     }
     let _ = writeln!(out, "{:?}, trace {:016x}", verdict.stats, verdict.hash);
     report_verdict(&verdict)
-}
-
-/// Finds a detecting seed for each injected bug and prints it in the format of `tests/src/mutants.rs`.
-fn all_mutants() -> ExitCode {
-    let next = AtomicU64::new(0);
-    let work = || {
-        while let Some((mutant, promises, _)) = Mutant::ALL.get(next.fetch_add(1, Ordering::Relaxed) as usize) {
-            let mut others = Vec::new();
-            let seed = (1..=SEEDS_PER_MUTANT).find(|seed| {
-                let Some(Violation { invariant, detail }) = simulate(*seed, Some(*mutant), false).violation else {
-                    return false;
-                };
-                let is_meant = promises.contains(&invariant);
-                others.extend((!is_meant).then(|| format!(" {seed} {invariant}: {detail}")));
-                is_meant
-            });
-            println!("(Self::{mutant:?}, &{promises:?}, {}),{}", seed.unwrap_or_default(), others.concat());
-        }
-    };
-    std::thread::scope(|scope| (0..n_threads()).for_each(|_| drop(scope.spawn(work))));
-    ExitCode::SUCCESS
 }
 
 fn n_threads() -> usize {

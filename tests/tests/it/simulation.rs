@@ -1,10 +1,11 @@
 //! Simulation tests: all invariants hold, every injected bug is detected, and runs are deterministic.
 
 mod canaries;
+mod injected_bugs;
 
 use cluster::RunOutcome;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use tests::mutants::{Mutant, SEEDS_PER_MUTANT};
+use tests::mutants::Mutant;
 use tests::sim::time_scale::FIRST_LONG_SEED;
 use tests::sim::world::{RunResult, RunStats, simulate};
 use tests::sim::{autoscale, jobs};
@@ -45,6 +46,18 @@ fn for_each<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec
 fn violations(results: &[RunResult]) -> Vec<String> {
     let broken = results.iter().filter_map(|it| Some((it.seed, it.violation.as_ref()?)));
     broken.map(|(seed, violation)| format!("{violation}\n    replay: make sim SEED={seed}")).collect()
+}
+
+/// The short simulation of `make test`. The suite `simulation` runs many more seeds of each workload.
+#[test]
+fn every_workload_keeps_the_invariants_in_its_first_runs() {
+    let workloads = [tests::sim::stack::SEEDS, tests::sim::directories::SEEDS, tests::sim::canaries::SEEDS];
+    let seeds: Vec<u64> = (1..=10).chain(workloads.into_iter().flat_map(|seeds| seeds.take(3))).collect();
+    let results = for_each(&seeds, |seed| simulate(*seed, None, false));
+    let failures = violations(&results);
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+    let all: RunStats = results.iter().map(|result| result.stats).sum();
+    assert!(all.faults > 100 && all.starts > 200, "too little happened: {all}");
 }
 
 #[test]
@@ -141,21 +154,6 @@ fn runs_are_deterministic() {
         assert!(second.trace.len() > 100, "the trace of seed {seed} is too short");
     }
     assert_ne!(simulate(2, None, false).hash, simulate(3, None, false).hash);
-}
-
-/// Returns a seed for which an expected checker detects the bug. Tries `last`, the seed that worked last time, first.
-fn find(mutant: Mutant, checkers: &[&str], last: u64) -> Option<u64> {
-    std::iter::once(last).chain(1..=SEEDS_PER_MUTANT).find(|seed| {
-        let violation = simulate(*seed, Some(mutant), false).violation;
-        violation.is_some_and(|it| checkers.contains(&it.invariant))
-    })
-}
-
-#[test]
-fn every_injected_bug_is_detected() {
-    let found = for_each(Mutant::ALL, |(mutant, checkers, last)| find(*mutant, checkers, *last));
-    let lost: Vec<_> = Mutant::ALL.iter().zip(found).filter(|it| it.1.is_none()).map(|it| it.0).collect();
-    assert!(lost.is_empty(), "not detected in {SEEDS_PER_MUTANT} runs: {lost:?}");
 }
 
 #[test]
