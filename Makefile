@@ -1,7 +1,7 @@
 # Development commands. Each target installs its prerequisites first.
 
 .DEFAULT_GOAL := help
-.PHONY: help demo clean-demo tools build test test-all chaos disaster replicas replica-bench images image-bench init-test failover node-loss gateway services engine earlier upgrade lint client-check fmt release deb deb-test ssh-setup bench sim fuzz ui screenshots
+.PHONY: help demo clean-demo tools build test test-all three-hosts chaos disaster replicas replica-bench images image-bench init-test failover node-loss gateway services engine earlier upgrade lint client-check fmt release deb deb-test ssh-setup bench sim fuzz ui screenshots
 
 # The directory into which scripts/setup installs test tools.
 TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ekiden/bin
@@ -10,6 +10,7 @@ export PATH := $(TOOLS):$(PATH):/usr/sbin
 export RUSTC_WRAPPER ?= $(CURDIR)/scripts/rustc
 # The setup groups that the tests need. With CI=true, a skipped test is a failure; see scripts/skip.
 TESTED_WITH := build package docker consul prometheus python schemathesis dig curl jq openssl busybox chromium node openid registry rsyslog faketime pebble knot age wrk compose minio restic rsync nextest
+THREE_HOSTS_TESTED_WITH := build lab docker rclone rsync psql
 GATEWAY_TESTED_WITH := build lab docker curl openssl pebble wrk h2load traefik grpcurl autobahn echo
 # Builds the binary and every test. All test targets use this one build, because other options would select other features.
 BUILD_TESTS := cargo test --workspace --locked --no-run
@@ -37,7 +38,7 @@ clean-demo: ## Remove the demo app, stop Ekiden and delete its data
 	rm -rf .demo
 
 tools: ## Install everything that CI needs, and build the database images
-	scripts/setup $(sort $(TESTED_WITH) $(GATEWAY_TESTED_WITH)) lint deny libssl
+	scripts/setup $(sort $(TESTED_WITH) $(THREE_HOSTS_TESTED_WITH)) lint deny
 	scripts/with-docker scripts/stack-images
 
 build: ## Build the web UI, the binary and the tests
@@ -45,12 +46,22 @@ build: ## Build the web UI, the binary and the tests
 	scripts/ui --if-possible
 	$(BUILD_TESTS)
 
-test: build ## Run the unit, property, simulation and end-to-end tests; ONLY=TEXT selects tests by name
+test: build ## Run the unit and property tests, a short simulation and each feature's main path; ONLY=TEXT selects any tests by name
 	scripts/setup $(TESTED_WITH)
 	scripts/list-skips scripts/with-docker scripts/test $(ONLY)
 
-test-all: ## Run CI and every other test that is not a measurement (needs root)
-	.ci/run --all
+# Runs a suite in tests/suites, as in `make test-browser`.
+test-%: tests/suites/%.txt build
+	scripts/setup $(TESTED_WITH)
+	scripts/list-skips scripts/with-docker scripts/test --suite $*
+
+test-all: ## Run every test that is not a measurement (needs root), or some suites: make test-all SUITES="simulation gateway"
+	.ci/run $(or $(SUITES),--all)
+
+three-hosts: build ## Cut the power of a PostgreSQL primary on three lab hosts, and check every acknowledged commit (needs root)
+	scripts/setup $(THREE_HOSTS_TESTED_WITH)
+	scripts/with-docker scripts/stack-images
+	EKIDEN_E2E=require DISK_SIZE=4G scripts/with-docker scripts/lab disaster::replicas::power_cut
 
 engine: build ## Run the agent and gateway tests on another Debian suite's Docker, also on cgroup v2: make engine SUITE=forky
 	scripts/setup build lab machine docker consul busybox curl jq
@@ -113,8 +124,7 @@ services: build ## Run only the tests of backing services, with real servers
 
 gateway: build ## Test the gateway on three lab hosts with real clients; AUTOBAHN=all adds the slow WebSocket cases
 	scripts/setup $(GATEWAY_TESTED_WITH)
-	AUTOBAHN=$(AUTOBAHN) scripts/with-docker scripts/lab gateway::protocols gateway::services gateway::consolidation \
-		$(addprefix gateway::availability::,no_request_fails an_instance_stays errors_stop traefik)
+	AUTOBAHN=$(AUTOBAHN) scripts/with-docker scripts/lab gateway::availability,gateway::protocols,gateway::services gateway::consolidation
 
 ui: ## Build the web UI, which the next cargo build embeds
 	scripts/ui

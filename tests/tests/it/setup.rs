@@ -74,8 +74,8 @@ fn setup_reports_other_apt_errors_immediately() {
 }
 
 /// Runs `.ci/run` when only `make <target>` fails.
-fn run_ci(target: &str) -> Output {
-    let machine = Sandbox::new(&format!("ci-{target}"), "exit 0");
+fn run_ci(args: &[&str], target: &str) -> Output {
+    let machine = Sandbox::new(&format!("ci-{}-{target}", args.concat()), "exit 0");
     for program in ["dirname", "nice", "setsid", "setpriv", "cat"] {
         symlink(Path::new("/usr/bin").join(program), machine.0.join("bin").join(program)).expect("a link");
     }
@@ -87,26 +87,64 @@ fn run_ci(target: &str) -> Output {
     for script in [".ci/run", "scripts/low-priority"] {
         symlink(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(script), machine.0.join(script)).expect("a link");
     }
-    for stub in ["scripts/setup", "scripts/copy-dependencies"] {
+    for stub in ["scripts/setup", "scripts/build-cache", "scripts/copy-dependencies"] {
         symlink(machine.0.join("bin/id"), machine.0.join(stub)).expect("a link");
     }
     let mut command = Command::new(machine.0.join("bin/bash"));
-    command.arg(machine.0.join(".ci/run")).env_clear().env("PATH", machine.0.join("bin"));
+    command.arg(machine.0.join(".ci/run")).args(args).env_clear().env("PATH", machine.0.join("bin"));
     command.output().expect("starts")
 }
 
 #[test]
 fn ci_fails_if_any_phase_fails_and_names_it() {
-    let output = run_ci("nothing");
+    let output = run_ci(&[], "nothing");
     assert!(output.status.success(), "{output:?}");
-    for target in ["tools", "ui", "build", "lint", "earlier", "test", "demo", "gateway", "chaos", "upgrade"] {
-        let output = run_ci(target);
+    for target in ["tools", "ui", "build", "lint", "test", "demo", "three-hosts"] {
+        let output = run_ci(&[], target);
         assert_eq!(output.status.code(), Some(1), "{target}: {output:?}");
         let text = String::from_utf8_lossy(&output.stdout);
         let (_, table) = text.split_once("\nPhase ").expect("a table of phases");
         let failed: Vec<_> = table.lines().filter(|row| row.ends_with("FAILED")).collect();
         assert!(matches!(failed[..], [row] if row.starts_with(target)), "{target}: {table}");
     }
+}
+
+#[test]
+fn ci_runs_only_the_named_suites() {
+    for (suite, failing, code) in [("gateway", "gateway", 1), ("gateway", "test", 0), ("gatewy", "nothing", 64)] {
+        assert_eq!(run_ci(&[suite], failing).status.code(), Some(code), "{suite} while {failing} fails");
+    }
+}
+
+#[test]
+fn test_all_runs_every_suite_that_make_test_omits() {
+    let files = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("suites")).expect("the suites");
+    let suites = files.map(|file| format!("test-{}", file.unwrap().path().file_stem().unwrap().display()));
+    for target in suites.chain(["test", "client-check", "gateway", "chaos", "upgrade"].map(str::to_owned)) {
+        assert_eq!(run_ci(&["--all"], &target).status.code(), Some(1), "{target} did not run");
+    }
+}
+
+#[test]
+fn build_cache_keeps_dependencies_and_never_this_repositorys_code() {
+    let dir = tempfile::tempdir().unwrap();
+    let debug = dir.path().join("target/debug");
+    let builds =
+        [("http-a1", "/sources/http/src/lib.rs"), ("http-b2", "patches/http/lib.rs"), ("api-c3", "crates/api/lib.rs")];
+    for (build, source) in builds {
+        for part in ["deps", "build", &format!(".fingerprint/{build}")] {
+            fs::create_dir_all(debug.join(part)).unwrap();
+        }
+        fs::write(debug.join(format!("deps/{build}.d")), format!("{build}.d: {source}\n\n{source}:\n")).unwrap();
+        fs::write(debug.join(format!("deps/lib{build}.rlib")), "").unwrap();
+    }
+    let modified = || fs::metadata(debug.join("deps/libhttp-a1.rlib")).unwrap().modified().unwrap();
+    let before = modified();
+    let script = "scripts/build-cache save ~/target && rm -r ~/target && scripts/build-cache restore ~/target &&
+        cd ~/target/debug && echo .fingerprint/* deps/*";
+    let output = shell(script, &[("HOME", dir.path().to_str().unwrap())]);
+    assert_eq!(output.stdout, b".fingerprint/http-a1 deps/http-a1.d deps/libhttp-a1.rlib\n", "{output:?}");
+    assert_eq!(modified(), before, "Cargo compares the times of a library and its dependencies");
 }
 
 /// Runs a shell command in the repository, with only `PATH` and these variables.

@@ -4,6 +4,7 @@ mod benchmark;
 mod commits;
 mod faults;
 mod life_cycle;
+mod power_cut;
 
 use super::DOCTOR;
 use super::hosts::Hosts;
