@@ -1,5 +1,6 @@
 //! What a request asks of an app, how it can fail, and how gateways tell each other both.
 
+use super::http1::Malformed;
 use http::{HeaderValue, StatusCode};
 use model::AppId;
 
@@ -64,6 +65,8 @@ pub(crate) enum Failure {
     Stale,
     /// The connection failed after the request was sent.
     Broken,
+    /// The app responded with HTTP/1, but the head is invalid.
+    Malformed(Malformed),
     /// Nothing was transferred for the idle timeout.
     Timeout,
     /// The client did not send the complete body.
@@ -146,7 +149,7 @@ impl Failure {
 
     /// Returns whether the instance is to blame, and not a gateway, a drain or the client.
     pub(crate) const fn is_fault_of_instance(self) -> bool {
-        matches!(self, Self::Unreachable | Self::Stale | Self::Broken | Self::Timeout)
+        matches!(self, Self::Unreachable | Self::Stale | Self::Broken | Self::Malformed(_) | Self::Timeout)
     }
 
     /// Returns the status and the explanation for the client.
@@ -168,6 +171,7 @@ impl Failure {
                 "the connection to the app ended without a valid response; check its logs, and set \
                  `appProtocol: https` if its port serves HTTPS",
             ),
+            Self::Malformed(cause) => (StatusCode::BAD_GATEWAY, cause.describe_response()),
             Self::NotAwake(reason) => (StatusCode::SERVICE_UNAVAILABLE, reason.describe()),
             Self::Timeout => (StatusCode::GATEWAY_TIMEOUT, "the app did not respond in time"),
             Self::ClientBody => (StatusCode::BAD_REQUEST, "the request body is incomplete or malformed"),
@@ -198,6 +202,11 @@ impl Report {
             Self::Failed(Failure::Unreachable) => "unreachable",
             Self::Failed(Failure::Handshake) => "handshake",
             Self::Failed(Failure::Denied) => "denied",
+            Self::Failed(Failure::Malformed(Malformed::Length)) => "bad-length",
+            Self::Failed(Failure::Malformed(Malformed::Coding)) => "bad-coding",
+            Self::Failed(Failure::Malformed(Malformed::Http10Coding)) => "http10-coding",
+            Self::Failed(Failure::Malformed(Malformed::TooLarge)) => "large-head",
+            Self::Failed(Failure::Malformed(_)) => "bad-head",
             Self::Failed(Failure::Stale | Failure::Broken | Failure::Timeout | Failure::ClientBody) => "broken",
         })
     }
@@ -209,6 +218,11 @@ impl Report {
             "unreachable" => Self::Failed(Failure::Unreachable),
             "handshake" => Self::Failed(Failure::Handshake),
             "denied" => Self::Failed(Failure::Denied),
+            "bad-length" => Self::Failed(Failure::Malformed(Malformed::Length)),
+            "bad-coding" => Self::Failed(Failure::Malformed(Malformed::Coding)),
+            "http10-coding" => Self::Failed(Failure::Malformed(Malformed::Http10Coding)),
+            "large-head" => Self::Failed(Failure::Malformed(Malformed::TooLarge)),
+            "bad-head" => Self::Failed(Failure::Malformed(Malformed::Header)),
             other => other.parse().map_or(Self::Failed(Failure::Broken), Self::ServedBy),
         }
     }

@@ -3,7 +3,7 @@
 use http::header::{CONNECTION, CONTENT_LENGTH, COOKIE, FORWARDED, HOST, UPGRADE};
 use http::request::Parts;
 use http::uri::PathAndQuery;
-use http::{HeaderMap, HeaderName, HeaderValue, Uri, Version};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Uri, Version};
 use ipnet::IpNet;
 use std::borrow::Cow;
 use std::net::{IpAddr, SocketAddr};
@@ -150,6 +150,15 @@ pub(crate) fn normalize(head: &mut Parts) -> Result<HeaderValue, &'static str> {
         join(&mut head.headers, &COOKIE, b"; ", None);
     }
     if let Some(authority) = head.uri.authority() {
+        if head.uri.scheme().is_none() && head.method != Method::CONNECT {
+            return Err("the request target must be a path");
+        }
+        // The URL names the host, but a proxy before this one may have gone by the header (RFC 9112, 3.2).
+        let mut hosts = head.headers.get_all(HOST).iter();
+        let is_valid = hosts.next().map_or(head.version != Version::HTTP_11, |host| Host::parse(host).is_some());
+        if !is_valid || hosts.next().is_some() {
+            return Err(BAD_HOST);
+        }
         let host = HeaderValue::from_str(authority.as_str()).map_err(|_| BAD_HOST)?;
         head.headers.insert(HOST, host.clone());
         head.uri = match head.uri.path_and_query() {

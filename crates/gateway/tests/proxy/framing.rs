@@ -171,3 +171,67 @@ async fn a_half_close_waits_for_a_slow_response_to_a_pipelined_request() {
         assert_eq!(response(&mut client).await.start, status);
     }
 }
+
+#[tokio::test]
+async fn a_request_must_name_its_host_once() {
+    let mut cluster = Cluster::start();
+    cluster.web("a", EDGE, echo_app().await);
+    for (head, status) in [
+        ("GET a.test HTTP/1.1\r\nhost: b.test", "400"),
+        ("OPTIONS a.test:80 HTTP/1.1\r\nhost: a.test", "400"),
+        ("GET a.test HTTP/1.0", "400"),
+        ("GET http://a.test/ HTTP/1.1", "400"),
+        ("GET http://a.test/ HTTP/1.1\r\nhost: a.test\r\nhost: a.test", "400"),
+        ("GET http://a.test/ HTTP/1.1\r\nhost: a.test, b.test", "400"),
+        ("GET http://a.test/ HTTP/1.1\r\nhost: b.test", "200"),
+        ("GET http://a.test/ HTTP/1.0", "200"),
+    ] {
+        let mut client = BufReader::new(connect(cluster.http).await);
+        client.write_all(format!("{head}\r\n\r\n").as_bytes()).await.unwrap();
+        assert_eq!(response(&mut client).await.start, status, "{head}");
+    }
+}
+
+#[tokio::test]
+async fn the_error_for_a_malformed_response_names_its_cause() {
+    for node in [EDGE, FAR] {
+        let (mut cluster, (listener, address)) = (Cluster::start(), manual_app().await);
+        cluster.web("a", node, address);
+        for (head, cause) in [
+            ("1.0 200 OK\r\ntransfer-encoding: chunked", "HTTP/1.0"),
+            ("1.1 200 OK\r\ntransfer-encoding: chunked, identity", "Transfer-Encoding"),
+            ("1.1 200 OK\r\ntransfer-encoding: chunked\r\ntransfer-encoding: identity", "Transfer-Encoding"),
+            ("1.1 200 OK\r\ntransfer-encoding: chunked, chunked", "Transfer-Encoding"),
+            ("1.1 200 OK\r\ncontent-length: 1, 2", "Content-Length"),
+            ("1.1 OK", "invalid status"),
+        ] {
+            let mut client = BufReader::new(connect(cluster.http).await);
+            client.write_all(NEXT.replace("GET", "POST").as_bytes()).await.unwrap();
+            let (mut app, _) = accept(&listener).await;
+            app.write_all(format!("HTTP/{head}\r\n\r\n1\r\na\r\n0\r\n\r\n").as_bytes()).await.unwrap();
+            let text = String::from_utf8(response(&mut client).await.body).unwrap();
+            assert!(text.starts_with("502") && text.contains(cause), "{head}: {text}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_connection_on_which_a_forbidden_body_may_follow_is_not_reused() {
+    let (mut cluster, (listener, address)) = (Cluster::with(|config| config.workers = 1), manual_app().await);
+    cluster.web("a", EDGE, address);
+    let (mut client, mut open) = (BufReader::new(connect(cluster.http).await), Vec::new());
+    for (method, status, header) in [
+        ("GET", "204", "transfer-encoding: chunked"),
+        ("GET", "304", "transfer-encoding: chunked"),
+        ("HEAD", "200", "transfer-encoding: chunked"),
+        ("GET", "204", "content-length: 2"),
+        ("GET", "304", "content-length: 2"),
+        ("POST", "200", "content-length: 0"),
+    ] {
+        client.write_all(NEXT.replace("GET", method).as_bytes()).await.unwrap();
+        let (mut app, _) = accept(&listener).await;
+        app.write_all(format!("HTTP/1.1 {status} X\r\n{header}\r\n\r\n").as_bytes()).await.unwrap();
+        assert_eq!(within(Message::read_head(&mut client)).await.unwrap().start, status);
+        open.push(app);
+    }
+}

@@ -7,11 +7,19 @@ use std::io::{self, ErrorKind};
 
 /// The longest line that starts a chunk, with its extensions.
 const LINE_MAX: usize = 4 * 1024;
+/// By how much chunk extensions and padding may exceed the data, so that a limit on the body also limits them.
+const OVERHEAD_MAX: u64 = 16 * 1024;
+/// The digits of the largest chunk size. Some senders pad every size to a fixed width.
+const DIGITS_MAX: usize = 16;
 const TRAILERS_MAX: usize = 16 * 1024;
 
 /// The position in a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Decoder(State);
+pub(crate) struct Decoder {
+    state: State,
+    /// The bytes of chunk extensions and padding, less the data that followed them.
+    overhead: u64,
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
@@ -26,37 +34,37 @@ enum State {
 
 impl Decoder {
     pub(crate) const fn sized(length: u64) -> Self {
-        Self(State::Sized(length))
+        Self::new(State::Sized(length))
     }
 
     pub(super) const fn chunked() -> Self {
-        Self(State::ChunkSize)
+        Self::new(State::ChunkSize)
     }
 
     pub(super) const fn until_close() -> Self {
-        Self(State::UntilClose)
+        Self::new(State::UntilClose)
     }
 
     pub(crate) const fn remaining(self) -> Option<u64> {
-        if let State::Sized(length) = self.0 { Some(length) } else { None }
+        if let State::Sized(length) = self.state { Some(length) } else { None }
     }
 
     pub(crate) const fn has_ended(self) -> bool {
-        matches!(self.0, State::Sized(0))
+        matches!(self.state, State::Sized(0))
     }
 
     pub(super) const fn needs_close(self) -> bool {
-        matches!(self.0, State::UntilClose)
+        matches!(self.state, State::UntilClose)
     }
 
     /// Removes the next frame from `bytes`. Returns `None` if the body has ended or more bytes are needed.
     pub(crate) fn next(&mut self, bytes: &mut Bytes) -> io::Result<Option<Frame<Bytes>>> {
         while !bytes.is_empty() {
-            match self.0 {
+            match self.state {
                 State::Sized(0) => break,
                 State::Sized(length) => {
                     let (data, rest) = take(bytes, length);
-                    self.0 = State::Sized(rest);
+                    self.state = State::Sized(rest);
                     return Ok(Some(data));
                 }
                 State::UntilClose => return Ok(Some(Frame::data(std::mem::take(bytes)))),
@@ -64,18 +72,22 @@ impl Decoder {
                     let Some(end) = bytes.iter().take(LINE_MAX).position(|it| *it == b'\n') else {
                         return if bytes.len() < LINE_MAX { Ok(None) } else { Err(malformed()) };
                     };
-                    let size = chunk_size(&bytes[..end]).ok_or_else(malformed)?;
+                    let (size, overhead) = chunk_size(&bytes[..end]).ok_or_else(malformed)?;
+                    if self.overhead + overhead > OVERHEAD_MAX {
+                        return Err(malformed());
+                    }
+                    self.overhead = (self.overhead + overhead).saturating_sub(size);
                     bytes.advance(end + 1);
-                    self.0 = if size == 0 { State::Trailers } else { State::Chunk(size) };
+                    self.state = if size == 0 { State::Trailers } else { State::Chunk(size) };
                 }
                 State::Chunk(length) => {
                     let (data, rest) = take(bytes, length);
-                    self.0 = if rest == 0 { State::ChunkEnd } else { State::Chunk(rest) };
+                    self.state = if rest == 0 { State::ChunkEnd } else { State::Chunk(rest) };
                     return Ok(Some(data));
                 }
                 State::ChunkEnd | State::Trailers if bytes.starts_with(b"\r\n") => {
                     bytes.advance(2);
-                    self.0 = if self.0 == State::ChunkEnd { State::ChunkSize } else { State::Sized(0) };
+                    self.state = if self.state == State::ChunkEnd { State::ChunkSize } else { State::Sized(0) };
                 }
                 State::ChunkEnd if bytes[..] == *b"\r" => break,
                 State::ChunkEnd => return Err(malformed()),
@@ -88,9 +100,13 @@ impl Decoder {
     /// Handles the end of the stream, which is an error unless it is what ends the body.
     pub(crate) fn close(&mut self) -> io::Result<()> {
         if self.needs_close() {
-            self.0 = State::Sized(0);
+            self.state = State::Sized(0);
         }
         if self.has_ended() { Ok(()) } else { Err(ErrorKind::UnexpectedEof.into()) }
+    }
+
+    const fn new(state: State) -> Self {
+        Self { state, overhead: 0 }
     }
 
     fn trailers(&mut self, bytes: &mut Bytes) -> io::Result<Option<Frame<Bytes>>> {
@@ -104,7 +120,7 @@ impl Decoder {
             return Err(malformed());
         }
         bytes.advance(length);
-        self.0 = State::Sized(0);
+        self.state = State::Sized(0);
         Ok(Some(Frame::trailers(trailers)))
     }
 }
@@ -115,13 +131,14 @@ fn take(bytes: &mut Bytes, length: u64) -> (Frame<Bytes>, u64) {
     (Frame::data(bytes.split_to(count as usize)), length - count)
 }
 
-/// Parses the line that starts a chunk, without its line feed.
-fn chunk_size(line: &[u8]) -> Option<u64> {
+/// Parses the line that starts a chunk, without its line feed. Returns the size and the number of other bytes.
+fn chunk_size(line: &[u8]) -> Option<(u64, u64)> {
     let line = line.strip_suffix(b"\r")?;
     let (digits, rest) = line.split_at(line.iter().take_while(|it| it.is_ascii_hexdigit()).count());
     let is_printable = rest.iter().all(|it| *it == b'\t' || !it.is_ascii_control());
     let is_extension = rest.trim_ascii_start().first().is_none_or(|it| *it == b';');
-    u64::from_str_radix(str::from_utf8(digits).ok()?, 16).ok().filter(|_| is_printable && is_extension)
+    let size = u64::from_str_radix(str::from_utf8(digits).ok()?, 16).ok()?;
+    (is_printable && is_extension).then_some((size, (line.len() - digits.len().min(DIGITS_MAX)) as u64))
 }
 
 fn malformed() -> io::Error {
@@ -185,5 +202,14 @@ mod tests {
         }
         assert!(Decoder::sized(1).close().is_err());
         assert!(Decoder::until_close().close().is_ok());
+    }
+
+    #[test]
+    fn extensions_and_padding_cannot_outgrow_the_data() {
+        let body = |line: &str, size: usize| format!("{line}\r\n{}\r\n", "a".repeat(size)).repeat(200) + "0\r\n\r\n";
+        for line in [format!("1;{:x<120}", ""), format!("{:0>120}", 1), format!("{:<120}", 1)] {
+            assert_eq!(decode(&body(&line, 1), 1000).unwrap_err().kind(), ErrorKind::InvalidData, "{line}");
+        }
+        assert_eq!(decode(&body(&format!("100;{:x<120}", ""), 256), 1000).unwrap().0.len(), 200 * 256);
     }
 }

@@ -32,6 +32,10 @@ pub(crate) enum Malformed {
     UrlTooLong,
     Header,
     Length,
+    /// `chunked` is repeated, or is not the last transfer coding.
+    Coding,
+    /// An HTTP/1.0 response has a transfer coding.
+    Http10Coding,
     TooLarge,
 }
 
@@ -42,6 +46,8 @@ struct Fields {
     has_invalid_length: bool,
     /// Whether the last transfer coding is `chunked`, if there is one.
     is_chunked: Option<bool>,
+    /// Another coding follows `chunked`.
+    has_inner_chunks: bool,
     has_close: bool,
     has_keep_alive: bool,
     expects_continue: bool,
@@ -74,7 +80,7 @@ pub(crate) fn parse_request(bytes: &mut Bytes, bytes_max: usize, count_max: usiz
         head.headers = HeaderMap::with_capacity(raw.headers.len() + 6);
         let fields = collect(bytes, raw.headers, &mut head.headers)?;
         let body = match fields.is_chunked {
-            _ if fields.has_invalid_length => return Err(Malformed::Length),
+            _ if fields.has_invalid_length || fields.has_inner_chunks => return Err(Malformed::Length),
             None => Decoder::sized(fields.length.unwrap_or(0)),
             Some(true) if head.version == Version::HTTP_11 => Decoder::chunked(),
             Some(_) => return Err(Malformed::Length),
@@ -105,15 +111,20 @@ pub(crate) fn parse_response(bytes: &mut Bytes, bytes_max: usize, is_head: bool)
         }
         head.headers = HeaderMap::with_capacity(raw.headers.len() + 1);
         let fields = collect(bytes, raw.headers, &mut head.headers)?;
+        let is_bodiless = is_head || matches!(head.status.as_u16(), ..200 | 204 | 304);
         let body = match fields.is_chunked {
-            _ if is_head || matches!(head.status.as_u16(), ..200 | 204 | 304) => Decoder::sized(0),
-            Some(_) if head.version == Version::HTTP_10 => return Err(Malformed::Length),
+            _ if is_bodiless => Decoder::sized(0),
+            Some(_) if head.version == Version::HTTP_10 => return Err(Malformed::Http10Coding),
+            Some(_) if fields.has_inner_chunks => return Err(Malformed::Coding),
             Some(true) => Decoder::chunked(),
             Some(false) => Decoder::until_close(),
             None if fields.has_invalid_length => Decoder::sized(listed_length(&head.headers)?),
             None => fields.length.map_or_else(Decoder::until_close, Decoder::sized),
         };
-        let is_persistent = fields.is_persistent(head.version) && !body.needs_close();
+        // Some apps send the body that they announce even so, and it would be taken for the next response.
+        let has_length = fields.has_invalid_length || fields.length.is_some_and(|length| length > 0);
+        let may_send_more = is_bodiless && (fields.is_chunked.is_some() || (has_length && !is_head));
+        let is_persistent = fields.is_persistent(head.version) && !body.needs_close() && !may_send_more;
         Ok(Some((length, Message { head, body, is_persistent, expects_continue: false })))
     })
 }
@@ -166,8 +177,10 @@ fn collect(bytes: &Bytes, raw: &[Header<'_>], headers: &mut HeaderMap) -> Result
                 fields.length = length;
             }
             TRANSFER_ENCODING => {
-                fields.is_chunked =
-                    Some(items(&value).next_back().is_some_and(|it| it.eq_ignore_ascii_case("chunked")));
+                for coding in items(&value) {
+                    fields.has_inner_chunks |= fields.is_chunked == Some(true);
+                    fields.is_chunked = Some(coding.eq_ignore_ascii_case("chunked"));
+                }
             }
             CONNECTION => {
                 fields.has_close |= items(&value).any(|it| it.eq_ignore_ascii_case("close"));
@@ -231,11 +244,26 @@ impl Malformed {
             Self::FirstLine => "the first line must be a method, a URL without spaces, and HTTP/1.1 or HTTP/1.0",
             Self::Url => "the URL is malformed; percent-encode its special characters",
             Self::Header => "a header has an invalid name or value, or is folded over several lines",
-            Self::Length => {
+            Self::Length | Self::Coding | Self::Http10Coding => {
                 "the length of the body is invalid or ambiguous; check Content-Length and Transfer-Encoding"
             }
         };
         (StatusCode::BAD_REQUEST, reason)
+    }
+
+    /// Returns the explanation for an app's response.
+    pub(crate) const fn describe_response(self) -> &'static str {
+        match self {
+            Self::FirstLine | Self::Url | Self::UrlTooLong | Self::Header => {
+                "the app's response has an invalid status or header"
+            }
+            Self::Length => "the app's response has an invalid or ambiguous Content-Length",
+            Self::Coding => "the app's response has an invalid Transfer-Encoding; chunked must come once, and last",
+            Self::Http10Coding => {
+                "the app sent an HTTP/1.0 response with Transfer-Encoding; a chunked response needs HTTP/1.1"
+            }
+            Self::TooLarge => "the headers of the app's response are too large or too many",
+        }
     }
 }
 
@@ -275,6 +303,9 @@ mod tests {
             "Transfer-Encoding:",
             "Transfer-Encoding: chunked, gzip",
             "Transfer-Encoding: chunked,",
+            "Transfer-Encoding: chunked, chunked",
+            "Transfer-Encoding: chunked, identity, Chunked",
+            "Transfer-Encoding: chunked\r\nTransfer-Encoding: chunked",
             "Transfer-Encoding: chunked\r\nTransfer-Encoding: identity",
             "Transfer-Encoding: chunked\r\nContent-Length: x",
         ] {
@@ -311,9 +342,10 @@ mod tests {
             ("1.1 200", "Content-Length: 4, 5", Err(Malformed::Length)),
             ("1.1 200", "Transfer-Encoding: chunked", Ok((None, true))),
             ("1.1 200", "Transfer-Encoding: gzip\r\nContent-Length: 4", Ok((None, false))),
-            ("1.0 200", "Transfer-Encoding: chunked", Err(Malformed::Length)),
+            ("1.0 200", "Transfer-Encoding: chunked", Err(Malformed::Http10Coding)),
             ("1.0 200", "Content-Length: 4", Ok((Some(4), false))),
-            ("1.1 304", "Content-Length: 4", Ok((Some(0), true))),
+            ("1.1 304", "Content-Length: 0", Ok((Some(0), true))),
+            ("1.1 304", "Content-Length: 4", Ok((Some(0), false))),
         ] {
             assert_eq!(response(status, headers), expect, "{status} {headers}");
         }

@@ -92,16 +92,14 @@ async fn send(plan: &Plan, head: &Parts, active: &Active) -> Result<Reply, Failu
 }
 
 fn forward(plan: &Plan, head: &Parts, reply: Reply, mut active: Active) -> Response<ResponseBody> {
-    let Reply { mut response, mut link, lease, served } = reply;
+    let Reply { mut response, link, lease, served } = reply;
     if rewrite(response.headers_mut(), plan, served).has_unknown_coding && !response.body().is_end_stream() {
         let reason = "the app used a transfer coding other than chunked; use Content-Encoding instead";
         return respond(LocalResponse::Unforwardable(reason), head, active);
     }
-    // HTTP/2 clients reject this length, and the next request on the connection would get the body that it announces.
-    if response.status() == StatusCode::NO_CONTENT
-        && response.headers_mut().remove(CONTENT_LENGTH).is_some_and(|it| it != "0")
-    {
-        link.prevent_reuse();
+    // HTTP/2 clients reject this length.
+    if response.status() == StatusCode::NO_CONTENT {
+        response.headers_mut().remove(CONTENT_LENGTH);
     }
     active.record.count_response(response.status().as_u16(), Some(served));
     *response.version_mut() = Version::HTTP_11;

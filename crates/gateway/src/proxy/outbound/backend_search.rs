@@ -84,7 +84,7 @@ impl<'a> Search<'a> {
         let Backend { load, key, .. } = &self.app.backends[choice.index];
         let is_ejected = match failure {
             Failure::NoInstance | Failure::Unreachable | Failure::Handshake => load.eject(self.call.port),
-            Failure::Broken => load.record_broken(self.call.port),
+            Failure::Broken | Failure::Malformed(_) => load.record_broken(self.call.port),
             _ => false,
         };
         self.shared.metrics.ejections.inc_by(is_ejected.into());

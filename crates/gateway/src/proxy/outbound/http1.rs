@@ -7,7 +7,7 @@ use super::pool::HEADER_BYTES_MAX;
 use super::upload::RequestBody;
 use crate::proxy::call::Failure;
 use crate::proxy::headers::INTERNAL;
-use crate::proxy::http1::{Decoder, Framing, Queued, Reader, Writer, parse_response};
+use crate::proxy::http1::{Decoder, Framing, Malformed, Queued, Reader, Writer, parse_response};
 use crate::proxy::socket::{Io, Socket};
 use bytes::Bytes;
 use http::header::CONTENT_LENGTH;
@@ -86,15 +86,12 @@ impl Http1 {
                     }
                 }
             }
-            self.poll_head(cx, is_head).map_err(|error| {
-                tracing::debug!(%error, "a request to an app failed");
-                Failure::Broken
-            })
+            self.poll_head(cx, is_head)
         })
     }
 
     /// Polls the body of this connection's response.
-    pub(super) fn poll_body(
+    pub(crate) fn poll_body(
         &mut self,
         body: &mut Decoder,
         cx: &mut Context<'_>,
@@ -126,7 +123,7 @@ impl Http1 {
     }
 
     /// Returns whether the connection can take another request.
-    pub(super) fn prepare_reuse(&mut self) -> bool {
+    pub(crate) fn prepare_reuse(&mut self) -> bool {
         self.drive(&mut Context::from_waker(Waker::noop()));
         self.reader.end_message();
         self.sending == Sending::Done && self.is_complete && self.is_persistent && self.reader.unread.is_empty()
@@ -164,13 +161,12 @@ impl Http1 {
         }
     }
 
-    fn poll_head(&mut self, cx: &mut Context<'_>, is_head: bool) -> Poll<io::Result<Response<Decoder>>> {
+    fn poll_head(&mut self, cx: &mut Context<'_>, is_head: bool) -> Poll<Result<Response<Decoder>, Failure>> {
         const BYTES_MAX: usize = HEADER_BYTES_MAX as usize;
         self.drive(cx);
         loop {
             if self.reader.may_have_head(BYTES_MAX)
-                && let Some(message) = parse_response(&mut self.reader.unread, BYTES_MAX, is_head)
-                    .map_err(|it| io::Error::other(format!("the response is malformed: {it:?}")))?
+                && let Some(message) = parse_response(&mut self.reader.unread, BYTES_MAX, is_head).map_err(malformed)?
             {
                 self.reader.end_head();
                 let status = message.head.status;
@@ -182,8 +178,8 @@ impl Http1 {
                 self.is_error = status.as_u16() >= 400;
                 return Poll::Ready(Ok(Response::from_parts(message.head, message.body)));
             }
-            if ready!(self.poll_fill(cx))? == 0 {
-                return Poll::Ready(Err(ErrorKind::UnexpectedEof.into()));
+            if ready!(self.poll_fill(cx)).map_err(|error| broken(&error))? == 0 {
+                return Poll::Ready(Err(broken(&ErrorKind::UnexpectedEof.into())));
             }
         }
     }
@@ -198,6 +194,17 @@ impl Http1 {
             result => Poll::Ready(result),
         }
     }
+}
+
+fn broken(error: &io::Error) -> Failure {
+    tracing::debug!(%error, "a request to an app failed");
+    Failure::Broken
+}
+
+fn malformed(cause: Malformed) -> Failure {
+    tracing::debug!(?cause, "an app's response is malformed");
+    // What does not start like HTTP may be TLS, or the remainder of an earlier response.
+    if cause == Malformed::FirstLine { Failure::Broken } else { Failure::Malformed(cause) }
 }
 
 #[cfg(test)]

@@ -180,12 +180,6 @@ impl Http2 {
 }
 
 impl Link {
-    pub(crate) fn prevent_reuse(&mut self) {
-        if let Self::Http1(_, idle) = self {
-            *idle = None;
-        }
-    }
-
     /// Makes the connection available again after a complete response.
     pub(crate) fn release(self) {
         match self {
