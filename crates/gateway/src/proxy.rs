@@ -15,6 +15,7 @@
 //! | `relay`, `websocket` | plain TCP and upgraded connections |
 //! | `canary` | comparing the versions of a canary release |
 //! | `stats`, `metrics`, `access_log` | observability |
+//! | `fuzz` | fuzz targets for the parsers |
 
 mod access_log;
 mod activity;
@@ -23,6 +24,8 @@ mod call;
 mod canary;
 mod certificates;
 mod config;
+#[cfg(any(test, feature = "fuzz"))]
+pub mod fuzz;
 mod headers;
 mod http1;
 mod inbound;

@@ -4,7 +4,7 @@ mod backend_search;
 pub(crate) mod download;
 pub(crate) mod exchange;
 pub(crate) mod external;
-mod http1;
+pub(super) mod http1;
 pub(crate) mod pool;
 mod tls;
 pub(crate) mod upload;

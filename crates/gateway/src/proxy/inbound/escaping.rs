@@ -5,13 +5,13 @@
 mod hpack;
 mod http2;
 
-pub(super) use http2::{PathFilter, Paths};
+pub(crate) use http2::{PathFilter, Paths};
 
 use bytes::Bytes;
 use percent_encoding::percent_encode_byte;
 
 /// Returns an HTTP/1 request with its URL encoded. Nothing after the first line changes, so its framing stays the same.
-pub(super) fn encode_first_line(request: &[u8]) -> Bytes {
+pub(crate) fn encode_first_line(request: &[u8]) -> Bytes {
     let url = first_words(request).nth(1);
     let start = url.and_then(|it| request.element_offset(it.first()?)).unwrap_or(0);
     let url = url.unwrap_or_default();
@@ -25,7 +25,7 @@ pub(super) fn first_words(request: &[u8]) -> impl Iterator<Item = &[u8]> {
 }
 
 /// Encodes a complete URL. Bytes beyond ASCII are encoded only if they are not UTF-8, as older clients send them.
-pub(super) fn encode(url: &[u8]) -> Vec<u8> {
+pub(crate) fn encode(url: &[u8]) -> Vec<u8> {
     let (is_utf8, mut is_query, mut encoded) = (str::from_utf8(url).is_ok(), false, Vec::new());
     for &byte in url {
         is_query |= byte == b'?';

@@ -27,10 +27,10 @@ const HALF_CLOSED_LATE_IDLE_MS: u64 = 1_000;
 const READ_AHEAD_MAX: u64 = 64 * 1024;
 
 /// A client's connection.
-pub(super) struct Input {
+pub(crate) struct Input {
     /// `None` once the connection has ended.
     pub(super) io: Option<Box<dyn Io>>,
-    pub(super) reader: Reader,
+    pub(crate) reader: Reader,
     activity: Rc<Activity>,
     body: Decoder,
     /// A [`ClientBody`] exists.
@@ -68,17 +68,17 @@ struct LastRead {
 }
 
 /// The body of a request. The next request is not read until it is dropped.
-pub(super) struct ClientBody(Rc<RefCell<Input>>);
+pub(crate) struct ClientBody(Rc<RefCell<Input>>);
 
 impl Input {
-    pub(super) fn new(io: Box<dyn Io>, activity: Rc<Activity>) -> Self {
+    pub(crate) fn new(io: Box<dyn Io>, activity: Rc<Activity>) -> Self {
         let (reader, is_body_held, last_read, connection_waker, body_waker) = Default::default();
         let (io, body, expectation, stream) = (Some(io), Decoder::sized(0), Expectation::None, Stream::Open);
         Self { io, reader, activity, body, is_body_held, expectation, stream, last_read, connection_waker, body_waker }
     }
 
     /// Reads the head of the next request. Returns `None` at the end of the stream.
-    pub(super) fn poll_head(
+    pub(crate) fn poll_head(
         &mut self,
         cx: &mut Context<'_>,
         bytes_max: usize,
@@ -126,7 +126,7 @@ impl Input {
     }
 
     /// After a response, waits until the request body is released. Returns whether another request can follow.
-    pub(super) fn poll_end_request(&mut self, cx: &mut Context<'_>, is_upgraded: bool) -> Poll<bool> {
+    pub(crate) fn poll_end_request(&mut self, cx: &mut Context<'_>, is_upgraded: bool) -> Poll<bool> {
         if self.is_body_held {
             // If this task has read ahead, the socket wakes it instead of the body's task.
             self.has_left(cx);
@@ -211,7 +211,7 @@ impl Input {
 
 impl ClientBody {
     /// Returns the body of the request whose head was just read.
-    pub(super) fn new(input: &Rc<RefCell<Input>>) -> Self {
+    pub(crate) fn new(input: &Rc<RefCell<Input>>) -> Self {
         input.borrow_mut().is_body_held = true;
         Self(Rc::clone(input))
     }

@@ -11,7 +11,7 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// An HTTP/2 client's connection.
-pub(super) struct ClientStream {
+pub(crate) struct ClientStream {
     io: Box<dyn Io>,
     activity: Rc<Activity>,
     /// Bytes to read before those of `io`.
@@ -20,7 +20,7 @@ pub(super) struct ClientStream {
 }
 
 impl ClientStream {
-    pub(super) const fn new(io: Box<dyn Io>, activity: Rc<Activity>, path_filter: Option<PathFilter>) -> Self {
+    pub(crate) const fn new(io: Box<dyn Io>, activity: Rc<Activity>, path_filter: Option<PathFilter>) -> Self {
         Self { io, activity, unread: Bytes::new(), path_filter }
     }
 }

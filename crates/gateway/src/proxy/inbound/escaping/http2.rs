@@ -26,7 +26,7 @@ const PATH_BYTES_MAX: usize = 256 * 1024;
 type Placeholder = [u8; 3];
 
 /// Follows the frames that a client sends.
-pub(in crate::proxy::inbound) struct PathFilter {
+pub(crate) struct PathFilter {
     paths: Paths,
     /// The bytes until the next frame.
     skip: usize,
@@ -36,7 +36,7 @@ pub(in crate::proxy::inbound) struct PathFilter {
 
 /// The paths that were replaced on one connection.
 #[derive(Clone, Default)]
-pub(in crate::proxy::inbound) struct Paths(Arc<Mutex<Replaced>>);
+pub(crate) struct Paths(Arc<Mutex<Replaced>>);
 
 #[derive(Default)]
 struct Replaced {
@@ -46,12 +46,12 @@ struct Replaced {
 }
 
 impl PathFilter {
-    pub(in crate::proxy::inbound) const fn new(paths: Paths) -> Self {
+    pub(crate) const fn new(paths: Paths) -> Self {
         Self { paths, skip: PREFACE_SIZE, held: Vec::new() }
     }
 
     /// Returns what to pass on instead of the next bytes, which may be nothing yet, or `None` if they need no change.
-    pub(in crate::proxy::inbound) fn filter(&mut self, bytes: &[u8]) -> Option<Bytes> {
+    pub(crate) fn filter(&mut self, bytes: &[u8]) -> Option<Bytes> {
         let mut passed = 0;
         if self.held.is_empty() {
             passed = self.pass(bytes);
@@ -93,7 +93,7 @@ impl PathFilter {
 
 impl Paths {
     /// Puts the encoded path in the place of its placeholder. Returns whether the URL is valid.
-    pub(in crate::proxy::inbound) fn restore(&self, uri: &mut Uri) -> bool {
+    pub(crate) fn restore(&self, uri: &mut Uri) -> bool {
         let target = uri.path_and_query().map(|it| it.as_str().as_bytes());
         let Some(placeholder @ [b'?', _, _]) = target else { return true };
         let path = self.lock().recent.iter().rfind(|it| it.0 == placeholder).map(|it| encode(&it.1));
