@@ -54,6 +54,8 @@ pub struct OidcConfig {
     pub groups_claim: String,
     /// Session lifetime.
     pub session_ttl: Duration,
+    /// The age at which the provider must confirm a route's session again.
+    pub recheck_interval: Duration,
     /// Role grants. The first that matches the user applies.
     pub groups: Vec<Grant>,
 }
@@ -286,6 +288,7 @@ mod tests {
             name_claim: "email".to_owned(),
             groups_claim: "groups".to_owned(),
             session_ttl: Duration::from_hours(12),
+            recheck_interval: Duration::from_hours(1),
             groups: [("sre", "admin", "/"), ("pay", "deployer", "/pay")].map(grant).to_vec(),
         }
     }

@@ -4,7 +4,7 @@
 use crate::scoped::Scoped;
 use cluster::{AppSpec, Command, GroupUpdate, PathId, Rejected, State};
 use control::{Freshness, SubmitError};
-use model::gateway::{AuthMethod, Route, ingress, parse_users};
+use model::gateway::{AuthMethod, Route, des_hash_problem, ingress, parse_users};
 
 /// Like [`check`], but reads the state only if the command has a route with authentication.
 pub(crate) async fn check_command(control: &Scoped, has_provider: bool, command: &Command) -> Result<(), SubmitError> {
@@ -43,7 +43,8 @@ pub(crate) fn problem(control: &Scoped, has_provider: bool, state: &State, metho
         AuthMethod::Basic { secret: path } => {
             let secret = state.secret(path)?;
             let (_, value) = secret.at(secret.newest())?;
-            control.examine_secret(path, &value.sealed, &|text: &str| malformed(path, text.as_bytes()))
+            let is_new = state.user_lists().iter().all(|list| list.path != *path);
+            control.examine_secret(path, &value.sealed, &|text: &str| malformed(path, text.as_bytes(), is_new))
         }
         AuthMethod::Oidc { .. } | AuthMethod::Forward(_) => None,
     }
@@ -59,12 +60,14 @@ pub(crate) fn check_value<'a>(
     let mut specs = deployed.chain(state.apps().filter(|app| !app.removing).map(|app| &app.current.spec));
     let is_list = state.node_defaults().previews.users_secret() == Some(path)
         || specs.any(|spec| spec.policy.settings.users_secrets().any(|it| it == *path));
-    if is_list { malformed(path, value).map_or(Ok(()), Err) } else { Ok(()) }
+    if is_list { malformed(path, value, true).map_or(Ok(()), Err) } else { Ok(()) }
 }
 
-fn malformed(path: &PathId, value: &[u8]) -> Option<String> {
+/// A list that is already in use may keep a password that looks like a hash. The edges report it.
+fn malformed(path: &PathId, value: &[u8], is_new: bool) -> Option<String> {
     parse_users(value)
         .err()
+        .or_else(|| des_hash_problem(value).filter(|_| is_new))
         .map(|why| format!("the secret '{path}' must list the users of basic authentication, but {why}"))
 }
 

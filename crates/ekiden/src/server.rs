@@ -192,7 +192,7 @@ impl Server {
             let scheme = if config.is_secure { "https" } else { "http" };
             let url =
                 oidc.public_url.clone().unwrap_or_else(|| format!("{scheme}://{}", control.leadership().this_http));
-            let offer = scheduler::offer_route_logins(control.clone(), url, oidc.session_ttl);
+            let offer = scheduler::offer_route_logins(control.clone(), url, oidc.session_ttl, oidc.recheck_interval);
             tokio::spawn(member_shutdown.clone().run_until_cancelled_owned(offer));
         }
         let tasks = background::Config { history_dir: config.archive.clone(), ..tasks };

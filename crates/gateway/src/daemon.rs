@@ -171,6 +171,7 @@ impl Gateway {
             cluster: routing.state.cluster,
             servers: routing.servers.subscribe(),
             updates: from_leader,
+            proxy: routing.proxy.clone(),
             usage: usage::UsageSource::new(routing.proxy.clone()),
             traffic: traffic.clone(),
             problems: problems.subscribe(),
@@ -348,6 +349,7 @@ impl Gateway {
     fn publish_problems(&self) {
         let mut messages = self.checks.problems();
         messages.extend(self.startup_problem.clone());
+        messages.extend(self.routing.proxy.problems());
         for problem in messages.iter().filter(|problem| !self.problems.borrow().messages.contains(problem)) {
             tracing::warn!("{problem}");
         }

@@ -7,14 +7,14 @@
 //! |---|---|
 //! | `inbound` | listeners, handshakes, HTTP connections, URL encoding and requests |
 //! | `outbound` | connection pools, retries and request bodies |
-//! | `view`, `router`, `certificates`, `passwords` | the table in the form that workers need |
+//! | `view`, `router`, `certificates`, `passwords`, `logouts` | the table in the form that workers need |
 //! | `options` | route options, such as allow lists, limits and compression |
 //! | `balance`, `load`, `node` | choosing instances, ejecting and draining them, and noticing lost nodes |
 //! | `sleep` | the use of apps that can sleep, and the calls that wait for them |
 //! | `call`, `headers` | what is sent to apps and other gateways |
 //! | `relay`, `websocket` | plain TCP and upgraded connections |
 //! | `canary` | comparing the versions of a canary release |
-//! | `stats`, `metrics`, `access_log` | observability |
+//! | `stats`, `metrics`, `access_log`, `warning` | observability |
 //! | `fuzz` | fuzz targets for the parsers |
 
 mod access_log;
@@ -30,6 +30,7 @@ mod headers;
 mod http1;
 mod inbound;
 mod load;
+mod logouts;
 mod metrics;
 mod node;
 mod options;
@@ -43,6 +44,7 @@ mod sleep;
 mod socket;
 mod stats;
 mod view;
+mod warning;
 mod websocket;
 mod worker;
 
@@ -53,7 +55,7 @@ use certificates::Certificates;
 use identity::Identity;
 use inbound::accept::{Arrival, Workers};
 use metrics::Metrics;
-use model::gateway::{LocalInstance, Table, TableUpdate, Traffic, Usage};
+use model::gateway::{LocalInstance, Logouts, Table, TableUpdate, Traffic, Usage};
 use model::{AppId, InstanceId, NodeId};
 use passwords::Passwords;
 use shared::{Connections, Shared};
@@ -63,6 +65,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use std::{fmt, io};
 use view::ViewBuilder;
+use warning::Warning;
 
 /// A running proxy. Its methods may be called from any thread, and changes apply before they return.
 ///
@@ -94,6 +97,9 @@ impl Proxy {
             tls: Arc::new(Arc::clone(&certificates).server_config().map_err(io::Error::other)?).into(),
             external_tls: OnceLock::new(),
             passwords: Passwords::new(),
+            logouts: logouts::EndedSessions::default(),
+            untrusted_proxy: Warning::default(),
+            private_auth_url: Warning::default(),
             logger: Logger::start(&config.access_log, metrics.dropped_log_entries.clone())?,
             metrics,
             connections: Connections::new(config.workers),
@@ -111,6 +117,7 @@ impl Proxy {
         self.change(|builder| {
             self.inner.certificates.update(changes);
             self.inner.shared.passwords.update(changes);
+            self.inner.shared.logouts.update(changes);
             builder.update(table, changes);
         });
     }
@@ -154,6 +161,18 @@ impl Proxy {
         let apps = view.targets().filter(|it| it.route.is_none()).map(|it| &it.app);
         let canaries = apps.filter_map(|it| it.weights.as_ref()?.counters.take(&it.id));
         view.targets().filter_map(|it| it.stats.take(&it.app.id, &it.name)).chain(canaries).collect()
+    }
+
+    /// Returns the logouts that the leader must still pass on to the other edges.
+    pub fn unpublished_logouts(&self) -> Logouts {
+        self.inner.shared.logouts.unpublished()
+    }
+
+    /// Returns the weaknesses in the routes' protection that an operator should fix.
+    pub fn problems(&self) -> Vec<String> {
+        let shared = &self.inner.shared;
+        let warnings = [&shared.untrusted_proxy, &shared.private_auth_url];
+        warnings.into_iter().filter_map(Warning::current).chain(shared.passwords.problems()).collect()
     }
 
     /// Returns the apps that can sleep and were used within `period`, or are in use.

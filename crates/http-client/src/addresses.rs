@@ -44,6 +44,21 @@ pub fn is_metadata(address: IpAddr) -> bool {
     METADATA.contains(&address) || matches!(address, IpAddr::V6(it) if is_net(it))
 }
 
+/// Returns whether an address leads to this host or a private network instead of the internet.
+pub fn is_private(address: IpAddr) -> bool {
+    destinations(address).any(|destination| match destination {
+        // The patterns are the shared address space, the range for benchmarks, and the reserved ranges.
+        IpAddr::V4(ip) => {
+            ip.is_private()
+                || ip.is_loopback()
+                || ip.is_link_local()
+                || matches!(ip.octets(), [100, 64..=127, ..] | [198, 18 | 19, ..] | [192, 0, 0, _] | [240..=255, ..])
+        }
+        // Unique local, link-local and site-local addresses.
+        IpAddr::V6(ip) => ip.is_loopback() || matches!(ip.segments()[0], 0xfc00..=0xfdff | 0xfe80..=0xfeff),
+    })
+}
+
 /// Returns the address and any IPv4 address embedded in it, since a packet may reach either.
 pub fn destinations(address: IpAddr) -> impl Iterator<Item = IpAddr> {
     let address = address.to_canonical();

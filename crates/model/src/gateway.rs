@@ -10,6 +10,7 @@ mod encoding;
 mod ingress;
 mod ip_range;
 pub mod login;
+mod logouts;
 mod marathon_lb;
 mod messages;
 mod option_values;
@@ -31,6 +32,7 @@ pub use certificate::{
 };
 pub use ingress::{Ingress, ingress};
 pub use ip_range::IpRange;
+pub use logouts::{LOGOUTS_KEY, Logouts};
 pub use marathon_lb::{MarathonLb, STARTED_AT_LABEL, marathon_lb};
 pub use messages::{
     AgentToGateway, FromGateway, GATEWAY_PROTOCOL, GATEWAY_TICKET, GatewayInfo, GatewayToAgent, InstanceState,
@@ -47,7 +49,7 @@ pub use table::{
     TlsCertificate,
 };
 pub use traffic::{LATENCY_BOUNDS_MS, Traffic};
-pub use users::{Password, parse_users};
+pub use users::{Password, des_hash_problem, parse_users};
 
 use crate::PathId;
 use serde::{Deserialize, Serialize};

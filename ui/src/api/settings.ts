@@ -149,6 +149,8 @@ export const ROUTE_LABELS = {
   authOidcAllow: "AUTH_OIDC_ALLOW",
   /** The path prefixes that need no authentication, such as `/healthz`. */
   authExcept: "AUTH_EXCEPT",
+  /** Whether a cache in front of the edge may store protected responses, and so serve them to any client. */
+  sharedCache: "SHARED_CACHE",
   /** Headers to set on responses, by name. An empty value removes the header. */
   responseHeaders: "RESPONSE_HEADERS",
   /** How long browsers insist on HTTPS for the host, such as `365d`. */

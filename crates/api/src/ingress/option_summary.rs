@@ -17,6 +17,7 @@ pub(super) fn describe(options: &RouteOptions) -> Vec<String> {
         AuthMethod::Oidc { .. } => "OIDC login".to_owned(),
     });
     let others = [
+        named(options.shared_cache, "shared cache"),
         options.rate_limit.map(rate_limit),
         named(options.max_body_bytes.is_some(), "body limit"),
         options.timeout_ms.map(|ms| format!("timeout {}s", ms / 1000)),

@@ -96,6 +96,7 @@ async fn authentication_that_nobody_could_pass_is_rejected() {
     assert_eq!(api.call("PATCH /v3/settings", protect).await.json()["previewAuth"]["secret"], "/users");
     api.run(basic).await;
     assert!(rejection("PUT /v3/secrets/users", json!({ "value": "ada" })).await.contains("line 1"));
+    assert!(rejection("PUT /v3/secrets/users", json!({ "value": "ada:abNANd1rDfiNc" })).await.contains("DES hash"));
     assert_eq!(get(&api, "/v3/secrets/users").await["users"][0]["app"], "/web");
 }
 

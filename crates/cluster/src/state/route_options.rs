@@ -3,7 +3,7 @@
 use crate::command::Rejected;
 use crate::state::State;
 use crate::state::routes::{Declared, RouteSource};
-use model::gateway::{AuthMethod, AuthService, Route, RouteOptions};
+use model::gateway::{AuthMethod, AuthService, Route, RouteOptions, service_port_numbers};
 use model::{App, AppId, HostPortSpec, Network, PathId, Secret};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -136,12 +136,27 @@ impl State {
             };
             Some(format!("route {} admits no client: its authentication app '{id}' {why}", route.name()))
         });
-        [closed, bypassed, unlisted, unanswered].into_iter().flatten().collect()
+        let misdirected = with_options().find_map(|(route, options)| {
+            let AuthService::App { app: id, port, .. } = options.auth_service()? else { return None };
+            let why = auth_port_problem(*port, &service_port_numbers(&self.live_app(id)?.current.spec.run))?;
+            Some(format!("route {} may admit no client: its authentication app '{id}' {why}", route.name()))
+        });
+        [closed, bypassed, unlisted, unanswered, misdirected].into_iter().flatten().collect()
     }
 }
 
 fn auth_services(routes: &[Route]) -> impl Iterator<Item = &AuthService> {
     routes.iter().filter_map(|route| route.options()?.auth_service())
+}
+
+/// A container may listen on a port that its app does not declare, so this is no reason to reject a route.
+fn auth_port_problem(port: Option<u16>, declared: &[u16]) -> Option<String> {
+    if declared.is_empty() {
+        return Some("declares no port; add the one that it listens on to its `ports`".to_owned());
+    }
+    let port = port.filter(|port| !declared.contains(port))?;
+    let known = declared.iter().map(u16::to_string).collect::<Vec<_>>().join(" or ");
+    Some(format!("does not declare port {port}; set `auth.forward.port` to {known}, or add the port to that app"))
 }
 
 fn is_on(route: &Route, host: &str) -> bool {

@@ -191,3 +191,19 @@ fn missing_or_stopped_authentication_app_is_reported() {
     put(&mut cluster, app("/pay/auth", 0)).unwrap();
     assert!(problem(&cluster).unwrap().ends_with("app '/pay/auth' is stopped"));
 }
+
+#[test]
+fn port_that_the_authentication_app_does_not_declare_is_reported() {
+    let (mut cluster, mut auth) = (cluster(), routed("/pay/auth", &[]));
+    let declared = model::gateway::service_port_numbers(&auth.run)[0].to_string();
+    let problem = |cluster: &mut Cluster, port: &str| {
+        put(cluster, routed(WEB, &[HOST, ("0_AUTH_FORWARD_APP", "/pay/auth"), ("0_AUTH_FORWARD_PORT", port)])).unwrap();
+        cluster.state.route_problems(cluster.app(WEB), false).into_iter().find(|text| text.contains("may admit no"))
+    };
+    put(&mut cluster, auth.clone()).unwrap();
+    assert!(problem(&mut cluster, "9").unwrap().contains(&format!("port 9; set `auth.forward.port` to {declared}")));
+    assert_eq!(problem(&mut cluster, &declared), None);
+    auth.run.ports.clear();
+    put(&mut cluster, auth).unwrap();
+    assert!(problem(&mut cluster, "9").unwrap().contains("declares no port"));
+}

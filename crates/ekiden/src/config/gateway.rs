@@ -3,7 +3,7 @@
 use super::aliases::ConfigFile;
 use super::{LogConfig, LogFormat, Violations, address, duration, read};
 use gateway::names::{DEFAULT_RANGE, NamesConfig, check_range};
-use gateway::proxy::{AccessLog, Limits, ProxyConfig};
+use gateway::proxy::{AccessLog, AuthUrls, Limits, ProxyConfig};
 use gateway::{AGENT_SOCKET, Config, Edge, SOCKET_PATH_MAX, ServiceNames};
 use ipnet::{IpNet, Ipv4Net};
 use serde::Deserialize;
@@ -56,6 +56,8 @@ pub(crate) struct GatewayArgs {
     trusted_proxies: Vec<String>,
     #[arg(skip)]
     proxy_protocol: bool,
+    #[arg(skip)]
+    forward_auth_networks: Option<Vec<String>>,
     #[arg(skip)]
     shutdown_timeout: Option<String>,
     #[arg(skip)]
@@ -133,7 +135,8 @@ impl GatewayArgs {
         check_distinct(&in_use, wrong);
 
         let defaults = Config::new(data_dir);
-        let trusted_proxies: Vec<IpNet> = file.trusted_proxies.iter().filter_map(|it| network(it, wrong)).collect();
+        let trusted_proxies = networks("trusted_proxies", &file.trusted_proxies, wrong);
+        let private_networks = file.forward_auth_networks.map(|typed| networks("forward_auth_networks", &typed, wrong));
         if file.proxy_protocol && file.trusted_proxies.is_empty() {
             wrong.add("proxy_protocol", "applies only to `trusted_proxies`; list your load balancers there");
         }
@@ -141,6 +144,7 @@ impl GatewayArgs {
             workers: number("workers", file.workers, defaults.proxy.workers, 1..=256, wrong),
             trusted_proxies,
             proxy_protocol: file.proxy_protocol,
+            auth_urls: AuthUrls { private_networks, ..AuthUrls::default() },
             limits: file.limits.check(wrong),
             access_log: access_log(self.access_log.or(file.access_log).as_deref(), wrong),
             ..ProxyConfig::default()
@@ -264,10 +268,14 @@ fn timeout(key: &str, typed: Option<String>, default: Duration, wrong: &mut Viol
     parsed
 }
 
-fn network(typed: &str, wrong: &mut Violations) -> Option<IpNet> {
+fn networks(key: &'static str, typed: &[String], wrong: &mut Violations) -> Vec<IpNet> {
+    typed.iter().filter_map(|text| network(key, text, wrong)).collect()
+}
+
+fn network(key: &'static str, typed: &str, wrong: &mut Violations) -> Option<IpNet> {
     let parsed = typed.parse().or_else(|_| typed.parse::<IpAddr>().map(IpNet::from));
     let why = || format!("`{typed}` is not an IP address or a network such as 10.0.0.0/24");
-    parsed.inspect_err(|_| wrong.add("trusted_proxies", why())).ok()
+    parsed.inspect_err(|_| wrong.add(key, why())).ok()
 }
 
 fn access_log(typed: Option<&str>, wrong: &mut Violations) -> AccessLog {
@@ -305,6 +313,7 @@ mod tests {
         assert_eq!(config.edge.map(|it| (it.http.port(), it.https.port())), Some((80, 8443)));
         assert_eq!(config.proxy.limits, Limits::default(), "the example shows the defaults");
         assert_eq!(config.proxy.trusted_proxies.len(), 1);
+        assert_eq!(config.proxy.auth_urls.private_networks.map(|networks| networks.len()), Some(1));
     }
 
     #[test]
@@ -315,6 +324,7 @@ mod tests {
             ("edge = true\npeer_listen = '10.0.0.1:443'", "peer_listen: port 443 is also used by `https_listen`"),
             ("workers = 0", "workers: must be from 1"),
             ("trusted_proxies = ['lb']", "trusted_proxies: `lb`"),
+            ("forward_auth_networks = ['sso']", "forward_auth_networks: `sso`"),
             ("proxy_protocol = true", "proxy_protocol: "),
             ("access_log = 'yes'", "access_log: "),
             ("upgrade_timeout = 'soon'", "upgrade_timeout: "),

@@ -28,6 +28,7 @@ pub(crate) struct OidcArgs {
     pub(crate) groups_claim: Option<String>,
     #[serde(alias = "lasts")]
     pub(crate) session_ttl: Option<String>,
+    pub(crate) recheck_interval: Option<String>,
     pub(crate) groups: Vec<GroupArg>,
 }
 
@@ -73,6 +74,11 @@ impl OidcArgs {
         if session_ttl < Duration::from_mins(1) || session_ttl > MAX_SESSION_TTL && session_ttl != Duration::MAX {
             violations.add("oidc.session_ttl", "must be between 1m and 720h");
         }
+        let recheck_interval =
+            duration("oidc.recheck_interval", self.recheck_interval.as_deref().unwrap_or("1h"), violations);
+        if recheck_interval < Duration::from_mins(1) {
+            violations.add("oidc.recheck_interval", "must be at least 1m");
+        }
         if self.groups.is_empty() {
             violations
                 .add("oidc.groups", "must grant a role to at least one group, or users who log in have no permissions");
@@ -100,6 +106,7 @@ impl OidcArgs {
             name_claim: text(self.name_claim, "email"),
             groups_claim: text(self.groups_claim, "groups"),
             session_ttl,
+            recheck_interval,
             groups,
             issuer: self.issuer,
         }

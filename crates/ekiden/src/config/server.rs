@@ -467,6 +467,7 @@ mod tests {
             .replace("# scope", "scope")
             .replace("# groups_claim", "groups_claim")
             .replace("# session_ttl", "session_ttl")
+            .replace("# recheck_interval", "recheck_interval")
             .replace("# group =", "group =")
             .replace("# role =", "role =");
         let ServerArgs {
@@ -553,6 +554,7 @@ mod tests {
             name_claim: Some(_),
             groups_claim: Some(_),
             session_ttl: Some(_),
+            recheck_interval: Some(_),
             groups: _,
         } = *oidc
         else {

@@ -4,6 +4,7 @@ use super::assembler::{Assembler, Received};
 use super::saved;
 use super::traffic::TrafficSource;
 use super::usage::UsageSource;
+use crate::proxy::Proxy;
 use identity::{Identity, Stream};
 use link::causes::with_causes;
 use link::{Greeting, Link};
@@ -60,6 +61,7 @@ pub(super) struct Follower {
     pub(super) cluster: Option<ClusterId>,
     pub(super) servers: watch::Receiver<Option<Servers>>,
     pub(super) updates: mpsc::Sender<Update>,
+    pub(super) proxy: Proxy,
     pub(super) traffic: TrafficSource,
     pub(super) usage: UsageSource,
     pub(super) problems: watch::Receiver<Problems>,
@@ -154,7 +156,8 @@ impl Follower {
 
     fn report(&mut self) -> FromGateway {
         let Problems { messages, closed_ports } = self.problems.borrow_and_update().clone();
-        FromGateway::Report { traffic: self.traffic.take(), problems: messages, closed_ports }
+        let logouts = self.proxy.unpublished_logouts();
+        FromGateway::Report { traffic: self.traffic.take(), problems: messages, closed_ports, logouts }
     }
 
     /// Introduces the gateway, and returns the leader's response.

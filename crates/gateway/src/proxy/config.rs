@@ -25,12 +25,14 @@ pub struct ProxyConfig {
     pub auth_urls: AuthUrls,
 }
 
-/// What the URLs of forward authentication may lead to. Only tests change the defaults.
+/// What the URLs of forward authentication may lead to.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AuthUrls {
-    /// The CAs of `https` URLs.
+    /// The private networks that are allowed. With `None`, all are, and their use is reported as a problem.
+    pub private_networks: Option<Vec<IpNet>>,
+    /// The CAs of `https` URLs. Only tests change them.
     pub trust: Trust,
-    /// Allow loopback addresses.
+    /// Count loopback addresses as private instead of forbidden, for tests.
     pub allow_loopback: bool,
 }
 

@@ -36,6 +36,9 @@ const HEAD_ONLY: [&str; 12] = [
     "trailer",
 ];
 
+/// Other headers in which proxies name the client. Apps may check them, although the gateway does not.
+const CDN_ADDRESS: [&str; 4] = ["cf-connecting-ip", "fastly-client-ip", "true-client-ip", "x-client-ip"];
+
 const STICKY_COOKIE: &str = "ekiden_sticky=";
 
 /// The number of headers in an HTTP/1 message.
@@ -187,7 +190,11 @@ pub(crate) fn clean(headers: &mut HeaderMap, is_trusted: bool) -> Found {
             "connection" => {
                 let kept = ["keep-alive", "close", "host", "te"];
                 let listed = items(value).filter(|it| !kept.iter().any(|kept| it.eq_ignore_ascii_case(kept)));
-                names.extend(listed.filter_map(|it| HeaderName::from_bytes(it.as_bytes()).ok()));
+                let listed = listed.filter_map(|name| HeaderName::from_bytes(name.as_bytes()).ok());
+                // A proxy may pass its client's `Connection` on, which must not remove what the proxy has added.
+                names.extend(
+                    listed.filter(|name| !is_forwarding(name.as_str()) && !CDN_ADDRESS.contains(&name.as_str())),
+                );
             }
             "transfer-encoding" => {
                 let is_known = |it: &str| it.eq_ignore_ascii_case("chunked") || it.eq_ignore_ascii_case("identity");
@@ -232,6 +239,30 @@ pub(crate) fn clean_trailers(trailers: &mut HeaderMap, is_trusted: bool) {
         for name in HEAD_ONLY {
             trailers.remove(name);
         }
+    }
+}
+
+/// Removes spellings such as `X_Forwarded_For`. A proxy passes them on from its client, next to its own header.
+pub(crate) fn remove_forwarding_lookalikes(headers: &mut HeaderMap) {
+    let is_usual = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
+    remove(headers, |name| is_forwarding(name.as_str()) && !name.as_str().bytes().all(is_usual));
+}
+
+/// Returns whether a request says that it is sent on behalf of another client.
+pub(crate) fn names_client(headers: &HeaderMap) -> bool {
+    headers.contains_key(&FORWARDED_FOR) || headers.contains_key(&REAL_IP) || headers.contains_key(FORWARDED)
+}
+
+/// Compares lowercase header names as CGI, PHP and WSGI do, which turn punctuation into underscores.
+pub(crate) fn is_spelling_of(name: &str, other: &str) -> bool {
+    let fold = |it: u8| if it.is_ascii_alphanumeric() { it } else { b'_' };
+    name.len() == other.len() && name.bytes().map(fold).eq(other.bytes().map(fold))
+}
+
+pub(crate) fn remove(headers: &mut HeaderMap, is_removed: impl Fn(&HeaderName) -> bool) {
+    let names: Vec<HeaderName> = headers.keys().filter(|it| is_removed(it)).cloned().collect();
+    for name in names {
+        headers.remove(name);
     }
 }
 
@@ -311,13 +342,11 @@ fn merge_lengths(headers: &mut HeaderMap) {
     };
 }
 
-/// Some app servers read underscores in a name as hyphens, so those spellings count too.
+/// Returns whether only a proxy may set a header, in any [spelling](is_spelling_of).
 fn is_forwarding(name: &str) -> bool {
-    let starts_with = |prefix: &str| {
-        name.len() >= prefix.len() && name.bytes().zip(prefix.bytes()).all(|(a, b)| a == b || (a, b) == (b'_', b'-'))
-    };
-    let is = |other: &str| name.len() == other.len() && starts_with(other);
-    starts_with("x-forwarded-") || is("forwarded") || is("x-real-ip") || is("x-request-id")
+    const PREFIX: &str = "x-forwarded-";
+    name.get(..PREFIX.len()).is_some_and(|start| is_spelling_of(start, PREFIX))
+        || ["forwarded", "x-real-ip", "x-request-id"].iter().any(|other| is_spelling_of(name, other))
 }
 
 pub(crate) fn items(value: &HeaderValue) -> impl DoubleEndedIterator<Item = &str> {
@@ -399,6 +428,8 @@ mod tests {
             "x-forwarded-port: 443",
         ];
         assert_eq!(forward("10.0.0.1", &CLAIMS), map(&expect));
+        let connection = "connection: X-Forwarded-For, x-forwarded-proto, X-Real-IP, Forwarded";
+        assert_eq!(forward("10.0.0.1", &[&CLAIMS[..], &[connection]].concat()), map(&expect));
     }
 
     #[test]

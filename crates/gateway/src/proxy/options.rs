@@ -4,6 +4,7 @@
 //! authentication. Its response then gets an error page, headers and compression.
 
 pub(crate) mod auth;
+mod caching;
 mod compression;
 mod compressor;
 mod rate_limit;
@@ -19,6 +20,7 @@ use super::headers::{Host, Remote};
 use super::metrics::Rejection;
 use super::signal::now_us;
 use bytes::Bytes;
+use http::header::SET_COOKIE;
 use http::request::Parts;
 use http::{HeaderMap, StatusCode, Uri};
 use ipnet::IpNet;
@@ -84,6 +86,12 @@ impl Options {
         self.declared.allow.as_ref().is_none_or(|it| is_listed(address, it))
     }
 
+    /// Returns whether the allow list, or that of maintenance mode, contains an address.
+    pub(crate) fn lists(&self, address: IpAddr) -> bool {
+        let maintenance = self.declared.maintenance.iter().map(|maintenance| &maintenance.allow);
+        self.declared.allow.iter().chain(maintenance).any(|ranges| is_listed(address, ranges))
+    }
+
     /// Returns whether a client could gain something by reaching the route's paths through another route.
     pub(crate) fn is_protected(&self) -> bool {
         self.declared.restricts_access() || self.rate_limiter.is_some() || self.declared.max_body_bytes.is_some()
@@ -140,6 +148,19 @@ impl Context {
         for (name, value) in &self.response_headers {
             headers.append(name, value.clone());
         }
+        if self.is_private() {
+            caching::make_private(headers);
+        }
+    }
+
+    /// Returns whether the response is meant only for this client.
+    fn is_private(&self) -> bool {
+        let declared = &self.options.declared;
+        let is_checked = declared.allow.is_some()
+            || declared.auth.iter().any(|check| !auth::is_exempt(self.uri.path(), &check.except));
+        (is_checked && !declared.shared_cache)
+            || declared.maintenance.is_some()
+            || self.response_headers.contains_key(SET_COOKIE)
     }
 }
 

@@ -5,7 +5,7 @@
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use model::PathId;
-use model::gateway::{Password, RouteSecret, TableUpdate, parse_users};
+use model::gateway::{Password, RouteSecret, TableUpdate, des_hash_problem, parse_users};
 use ring::digest::{Digest, SHA256, digest};
 use std::collections::HashMap;
 use std::num::NonZero;
@@ -24,6 +24,7 @@ pub(crate) struct Passwords {
 struct List {
     secret: Arc<RouteSecret>,
     parsed: OnceLock<Option<Arc<Users>>>,
+    problem: Option<String>,
 }
 
 /// The users that one version of a secret lists.
@@ -52,11 +53,18 @@ impl Passwords {
         let mut lists = imbl::HashMap::clone(&self.lists.load());
         for (path, secret) in &changes.secrets {
             match secret.clone() {
-                Some(secret) => lists.insert(path.clone(), Arc::new(List { secret, parsed: OnceLock::new() })),
+                Some(secret) => {
+                    let problem = des_hash_problem(&secret.0).map(|why| format!("in the secret '{path}', {why}"));
+                    lists.insert(path.clone(), Arc::new(List { secret, parsed: OnceLock::new(), problem }))
+                }
                 None => lists.remove(path),
             };
         }
         self.lists.store(Arc::new(lists));
+    }
+
+    pub(crate) fn problems(&self) -> Vec<String> {
+        self.lists.load().values().filter_map(|list| list.problem.clone()).collect()
     }
 
     /// Returns the users of a secret, unless it is missing or invalid.
@@ -148,5 +156,14 @@ mod tests {
         for name in ["b", "unknown"] {
             assert!(!passwords.verify(&users, name, "right".to_owned()).await, "{name}");
         }
+    }
+
+    #[test]
+    fn a_stored_password_that_looks_like_a_hash_is_reported_and_locks_nobody_out() {
+        let passwords = Passwords::new();
+        assert!(publish(&passwords, "a:abNANd1rDfiNc\nb:c").contains("b"));
+        assert!(passwords.problems()[0].contains("'/users', line 1 looks like a DES hash"));
+        publish(&passwords, "b:c");
+        assert!(passwords.problems().is_empty());
     }
 }

@@ -5,8 +5,12 @@
 //! forwarded unchanged, and no app can be led to a path that belongs to another route.
 //!
 //! Some apps also ignore case, or spaces and dots at the end of a segment. Those readings count only for the paths of
-//! protected routes, so that `/Docs` and `/docs` can otherwise be different things.
+//! protected routes, so that `/Docs` and `/docs` can otherwise be different things. So do *aliases*, such as
+//! `/admin.json` and `/index.php/admin`. Clients use those in good faith, so the caller decides about them.
 
+mod spelling;
+
+use spelling::{escapes, has_parent_segment, is_alias, lenient, other_readings};
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -24,6 +28,8 @@ pub(crate) enum Miss {
     NotFound,
     /// Its route depends on how the path is read.
     Ambiguous,
+    /// It is an alias of a protected route that cannot serve it.
+    Alias,
 }
 
 #[derive(Clone)]
@@ -81,16 +87,26 @@ impl<T: Clone> Router<T> {
 
     /// Finds the route for a lowercase host name and a path that starts with a slash.
     pub(crate) fn find(&self, host: &str, path: &str) -> Result<&T, Miss> {
+        self.find_with_aliases(host, path, &mut Vec::new())
+    }
+
+    /// Like [`Self::find`], and adds the other, protected routes of whose paths this one is an alias to `aliased`.
+    pub(crate) fn find_with_aliases<'a>(
+        &'a self,
+        host: &str,
+        path: &str,
+        aliased: &mut Vec<&'a T>,
+    ) -> Result<&'a T, Miss> {
         let mut reading = None;
         for paths in keys(host).filter_map(|key| self.hosts.get(key)) {
             if !paths.prefixes.is_empty() {
                 let reading: &Cow<'_, [u8]> = reading.get_or_insert_with(|| lenient(path));
-                if reading.split(|it| *it == b'/').any(|it| it == b"..") {
+                if has_parent_segment(reading) {
                     return Err(Miss::Ambiguous);
                 }
                 let found = paths.longest_prefix(reading);
-                if paths.protected.iter().any(|it| escapes(reading, it, found.map_or("", |it| it.0.as_str()))) {
-                    return Err(Miss::Ambiguous);
+                if !paths.protected.is_empty() {
+                    aliased.extend(paths.aliased(path, reading, found.map_or("", |(prefix, _)| prefix.as_str()))?);
                 }
                 if let Some((prefix, route)) = found {
                     let is_literal = path.strip_prefix(prefix).is_some_and(|it| it.is_empty() || it.starts_with('/'));
@@ -111,30 +127,27 @@ impl<T: Clone> Router<T> {
 }
 
 impl<T> Paths<T> {
+    /// Returns the protected routes of which a path is an alias. `found` is the prefix that its lenient reading has.
+    fn aliased(&self, path: &str, reading: &[u8], found: &str) -> Result<Vec<&T>, Miss> {
+        let (others, mut routes) = (other_readings(path, reading), Vec::new());
+        for key in &self.protected {
+            let Some((_, route)) = self.prefixes.get(key).filter(|(prefix, _)| prefix != found) else { continue };
+            if escapes(reading, key, found) || others.iter().any(|other| has_parent_segment(other)) {
+                return Err(Miss::Ambiguous);
+            }
+            if is_alias(reading, key, found) {
+                routes.push(route);
+            } else if others.iter().any(|other| is_alias(other, key, found)) {
+                return Err(Miss::Ambiguous);
+            }
+        }
+        Ok(routes)
+    }
+
     fn longest_prefix(&self, path: &[u8]) -> Option<&(String, T)> {
         let ends = (1..=path.len().min(self.longest)).rev().filter(|end| path.get(*end).is_none_or(|it| *it == b'/'));
         ends.into_iter().find_map(|end| self.prefixes.get(&path[..end]))
     }
-}
-
-/// Returns whether an app could take `path` to be under `protected`, although its route has the shorter prefix `found`.
-fn escapes(path: &[u8], protected: &[u8], found: &str) -> bool {
-    let mut own = segments(path);
-    segments(protected).all(|expected| own.next().is_some_and(|it| looks_alike(it, expected)))
-        && segments(found.as_bytes()).count() < segments(protected).count()
-}
-
-fn segments(path: &[u8]) -> impl Iterator<Item = &[u8]> {
-    path.split(|it| *it == b'/')
-}
-
-fn looks_alike(a: &[u8], b: &[u8]) -> bool {
-    fn folded(segment: &[u8]) -> Option<impl Iterator<Item = char> + '_> {
-        let is_ignored = |it: char| it == '.' || it.is_whitespace() || it.is_control();
-        let text = segment.utf8_chunks().next()?.valid().trim_end_matches(is_ignored);
-        Some(text.chars().flat_map(char::to_uppercase).flat_map(char::to_lowercase))
-    }
-    a == b || folded(a).zip(folded(b)).is_some_and(|(a, b)| a.eq(b))
 }
 
 /// Returns the keys that match a host name, most specific first.
@@ -146,24 +159,6 @@ fn keys(host: &str) -> impl Iterator<Item = &str> {
 
 fn host_key(host: &str) -> &str {
     host.strip_prefix('*').filter(|it| !it.is_empty()).unwrap_or(host)
-}
-
-/// Decodes a path, reads backslashes as slashes, and drops parameters and empty and `.` segments.
-fn lenient(path: &str) -> Cow<'_, [u8]> {
-    let bytes = path.as_bytes();
-    let is_plain = !bytes.iter().any(|it| matches!(it, b'%' | b'\\' | b';'))
-        && !bytes.windows(2).any(|it| matches!(it, [b'/', b'/' | b'.']));
-    if is_plain {
-        return Cow::Borrowed(bytes);
-    }
-    let decoded: Cow<'_, [u8]> = percent_encoding::percent_decode(bytes).into();
-    let segments = decoded.split(|it| matches!(it, b'/' | b'\\')).filter_map(|it| it.split(|it| *it == b';').next());
-    let mut reading = Vec::with_capacity(bytes.len());
-    for segment in segments.filter(|it| !matches!(it, [] | [b'.'])) {
-        reading.push(b'/');
-        reading.extend_from_slice(segment);
-    }
-    Cow::Owned(reading)
 }
 
 #[cfg(test)]
@@ -224,9 +219,21 @@ mod tests {
             router(&["a.test/", "a.test/users", "a.test/users/public", "a.test/docs", "b.test/users", "*/"]);
         router.protect("a.test", "/users");
         router.protect("b.test", "/users");
-        for path in
-            ["/Users", "/USERS/x", "/%55sers", "/u%C5%BFers", "/users.", "/users%20/x", "/users%A0", "/Users/public"]
-        {
+        for path in [
+            "/Users",
+            "/USERS/x",
+            "/%55sers",
+            "/u%C5%BFers",
+            "/users.",
+            "/users%20/x",
+            "/users%A0",
+            "/%20users",
+            "/%2575sers",
+            "/users%252Ejson",
+            "/x/%252e%252e/users",
+            "/;a%2Fb/users",
+            "/Users/public",
+        ] {
             assert_eq!(router.find("a.test", path), Err(Miss::Ambiguous), "{path}");
             assert_eq!(router.find("b.test", path), Err(Miss::Ambiguous), "{path}");
         }
@@ -254,5 +261,35 @@ mod tests {
         after.remove("a.test", "/api", |_| true);
         assert!(after.hosts.is_empty());
         assert_eq!(before.find("a.test", "/api"), Ok(&"a.test/api"));
+    }
+
+    #[test]
+    fn suffixes_and_front_controllers_are_aliases_of_a_protected_path() {
+        let mut router = router(&["a/", "a/users", "a/users.css", "a/blog", "a/blog/v1.0", "a/app.php/staff"]);
+        for path in ["/users", "/blog/v1.0", "/app.php/staff"] {
+            router.protect("a", path);
+        }
+        for (paths, expect) in [
+            (
+                "/users.json /Users.JSON/ /users%2Ejson /users.json;a //users.tar.gz /users%00x /users::$DATA",
+                Some("a/users"),
+            ),
+            (
+                "/index.php/users /INDEX.PHP/users/1 /index.php//%75sers.xml /dispatch.fcgi/users /users.php",
+                Some("a/users"),
+            ),
+            ("/blog/v1.0.json /blog/index.php/v1.0 /index.php/blog/v1.0", Some("a/blog/v1.0")),
+            ("/staff /app_dev.php/staff/1", Some("a/app.php/staff")),
+            (
+                "/users/1.json /users.css /users-2.json /a/users.json /a.txt/users /index.php /blog.json /blog/v1.1 /100%25",
+                None,
+            ),
+        ] {
+            for path in paths.split(' ') {
+                let mut aliased = Vec::new();
+                router.find_with_aliases("a", path, &mut aliased).unwrap();
+                assert_eq!(aliased, Vec::from_iter(&expect), "{path}");
+            }
+        }
     }
 }

@@ -2,10 +2,12 @@
 
 use super::access_log::Logger;
 use super::config::ProxyConfig;
+use super::logouts::EndedSessions;
 use super::metrics::{Class, Metrics, Rejection};
 use super::passwords::Passwords;
 use super::signal::Flag;
 use super::view::View;
+use super::warning::Warning;
 use arc_swap::{ArcSwap, ArcSwapOption};
 use identity::Identity;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
@@ -24,6 +26,11 @@ pub(crate) struct Shared {
     /// For URLs outside the cluster. Created on first use, since it reads the system's CAs.
     pub(crate) external_tls: OnceLock<Result<TlsConnector, String>>,
     pub(crate) passwords: Passwords,
+    pub(crate) logouts: EndedSessions,
+    /// An allow list has taken a proxy for the client.
+    pub(crate) untrusted_proxy: Warning,
+    /// Forward authentication has used a private address that no admin has listed.
+    pub(crate) private_auth_url: Warning,
     pub(crate) metrics: Metrics,
     pub(crate) logger: Option<Logger>,
     pub(crate) connections: Connections,

@@ -59,3 +59,8 @@ impl Flag {
         .await;
     }
 }
+
+/// Returns the wall-clock time in seconds since the Unix epoch.
+pub(crate) fn unix_s() -> u64 {
+    std::time::UNIX_EPOCH.elapsed().map_or(0, |time| time.as_secs())
+}

@@ -190,6 +190,10 @@ impl Waker {
         Self { demand: Notify::new(), leader_lost_ms: now_ms().into(), held: AtomicUsize::new(0) }
     }
 
+    pub(crate) fn has_leader(&self) -> bool {
+        self.leader_lost_ms.load(Relaxed) == 0
+    }
+
     pub(crate) fn set_leader(&self, has_leader: bool) {
         self.leader_lost_ms.store(if has_leader { 0 } else { now_ms() }, Relaxed);
     }

@@ -4,14 +4,16 @@ use super::balance::{App, Backend, Epoch, Place, Role, Weights};
 use super::load::Load;
 use super::node::Node;
 use super::options::Options;
-use super::router::Router;
+use super::options::auth::IdentityHeaders;
+use super::router::{Miss, Router};
 use super::signal::{Flag, now_ms};
 use super::sleep::Sleep;
 use super::stats::RouteStats;
 use arc_swap::ArcSwapOption;
 use identity::Identity;
 use model::gateway::{
-    HttpRoute, InstanceState, LocalInstance, NodeEntry, Replicas, Route, Service, Table, TableUpdate, Tls,
+    AuthMethod, HttpRoute, InstanceState, LocalInstance, NodeEntry, Replicas, Route, RouteOptions, Service, Table,
+    TableUpdate, Tls,
 };
 use model::{AppId, InstanceId, NodeId};
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -47,6 +49,8 @@ pub(crate) struct Target {
     pub(crate) name: String,
     pub(crate) stats: Arc<RouteStats>,
     pub(crate) options: Option<Arc<Options>>,
+    /// The same for all of the app's routes.
+    pub(crate) identity: Option<IdentityHeaders>,
 }
 
 /// Maintains the view. Each change rebuilds only the apps that it affects.
@@ -62,6 +66,17 @@ pub(crate) struct ViewBuilder {
 }
 
 impl View {
+    /// Returns a request's route. An alias of a protected path gets that path's route if possible.
+    pub(crate) fn route(&self, host: &str, path: &str) -> Result<&Arc<Target>, Miss> {
+        let mut aliased = Vec::new();
+        let found = self.router.find_with_aliases(host, path, &mut aliased)?;
+        match aliased[..] {
+            [protected] if protected.can_replace(found) => Ok(protected),
+            _ if aliased.iter().all(|protected| protected.admits_clients_of(found)) => Ok(found),
+            _ => Err(Miss::Alias),
+        }
+    }
+
     /// Returns an app's service address.
     pub(crate) fn service(&self, app: &str) -> Option<&Arc<Target>> {
         self.apps.get(app)?.first()
@@ -79,7 +94,8 @@ impl View {
             (Route::Tcp(old), Route::Tcp(new)) => old.http == new.http,
             _ => false,
         };
-        let is_alike = is_alike && current.is_passthrough() == former.is_passthrough();
+        let is_alike =
+            is_alike && current.is_passthrough() == former.is_passthrough() && current.identity == former.identity;
         // The request has passed only the former route's checks.
         let [old, new] = [former, &**current].map(|it| it.options.as_ref().map(|it| &it.declared));
         (is_alike && old == new && current.name == former.name && current.app.id != former.app.id).then_some(current)
@@ -98,6 +114,41 @@ impl View {
 impl Target {
     pub(crate) const fn is_passthrough(&self) -> bool {
         matches!(&self.route, Some(Route::Http(HttpRoute { tls: Tls::Passthrough, .. })))
+    }
+
+    fn is_protected(&self) -> bool {
+        self.options.as_deref().is_some_and(Options::is_protected)
+    }
+
+    fn declared(&self) -> Option<&RouteOptions> {
+        self.route.as_ref()?.options()
+    }
+
+    /// Returns whether this route would deliver a request of `other` in the same way, and skip none of its access checks.
+    fn can_replace(&self, other: &Self) -> bool {
+        let (Some(Route::Http(own)), Some(Route::Http(theirs))) = (&self.route, &other.route) else { return false };
+        // Browsers send a login's cookie only under the route's own path.
+        let has_login = self
+            .declared()
+            .into_iter()
+            .flat_map(|options| &options.auth)
+            .any(|auth| matches!(auth.method, AuthMethod::Oidc { .. }));
+        let is_stripped = own.strip_path || (theirs.strip_path && theirs.path != "/");
+        self.app.id == other.app.id
+            && own.port == theirs.port
+            && !is_stripped
+            && !has_login
+            && other.admits_clients_of(self)
+    }
+
+    /// Returns whether `other` has each of this route's access checks.
+    fn admits_clients_of(&self, other: &Self) -> bool {
+        let Some(own) = self.declared().filter(|options| options.restricts_access()) else { return true };
+        other.declared().is_some_and(|theirs| {
+            (own.allow.is_none() || own.allow == theirs.allow)
+                && (own.maintenance.is_none() || own.maintenance == theirs.maintenance)
+                && own.auth.iter().all(|auth| theirs.auth.contains(auth))
+        })
     }
 }
 
@@ -191,19 +242,27 @@ impl ViewBuilder {
                 sleep,
                 weights,
             });
+            let identity = IdentityHeaders::of(&service.routes);
             let target = |route: Option<&Route>| {
                 let name = route.map(Route::name).unwrap_or_default();
                 let former = by_name.get(name.as_str());
                 let stats = former.map(|it| Arc::clone(&it.stats)).unwrap_or_default();
                 let options = route.and_then(|it| Options::compile(it, former.and_then(|it| it.options.as_ref())));
-                Arc::new(Target { app: Arc::clone(&app), route: route.cloned(), name, stats, options })
+                Arc::new(Target {
+                    app: Arc::clone(&app),
+                    route: route.cloned(),
+                    name,
+                    stats,
+                    options,
+                    identity: identity.clone(),
+                })
             };
             let targets: Arc<[_]> = [None].into_iter().chain(service.routes.iter().map(Some)).map(target).collect();
             for target in targets.iter() {
                 match &target.route {
                     Some(Route::Http(it)) => {
                         self.view.router.insert(&it.host, &it.path, Arc::clone(target));
-                        if target.options.as_ref().is_some_and(|it| it.is_protected()) {
+                        if target.is_protected() {
                             self.view.router.protect(&it.host, &it.path);
                         }
                     }

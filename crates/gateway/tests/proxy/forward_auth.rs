@@ -277,3 +277,28 @@ async fn a_url_that_leads_to_its_own_route_does_not_loop() {
     assert_denies(&within(get(cluster.http, "a.test/")).await, 502, "itself uses forward authentication");
     assert_eq!(cluster.nodes[EDGE].metric(r#"rejections_total{reason="authentication"}"#), Some(2));
 }
+
+#[tokio::test]
+async fn a_private_address_is_limited_to_the_configured_networks_or_else_reported() {
+    let service = Service::start().await;
+    for (network, status) in [(None, 200), (Some("127.0.0.1/32"), 200), (Some("127.0.0.2/32"), 502)] {
+        let mut cluster = Cluster::with(|config| {
+            config.auth_urls.allow_loopback = true;
+            config.auth_urls.private_networks = network.map(|text| vec![text.parse().unwrap()]);
+        });
+        protect(&mut cluster, EDGE, vec![forward(AuthService::Url(format!("http://{}/", service.address)))], None)
+            .await;
+        assert_eq!(visit(&cluster, "valid").await.status, status);
+        assert_eq!(cluster.nodes[EDGE].proxy.problems().concat().contains("forward_auth_networks"), network.is_none());
+    }
+    assert_eq!(service.requests.lock().unwrap().len(), 2);
+}
+
+#[tokio::test]
+async fn a_renewed_cookie_is_private_even_with_a_shared_cache() {
+    let (mut cluster, _app, _service) = start(EDGE).await;
+    let options = RouteOptions { auth: vec![forward(in_cluster())], shared_cache: true, ..RouteOptions::default() };
+    cluster.service("a").routes = vec![Route::Http(HttpRoute { options: options.shared(), ..route("a.test/") })];
+    cluster.publish();
+    assert_eq!(visit(&cluster, "valid").await.headers["cache-control"], "private");
+}

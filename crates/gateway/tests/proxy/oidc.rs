@@ -7,7 +7,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use identity::Keyring;
 use model::gateway::login::{Audience, LoginService, RouteSession, SERVICE_KEY};
-use model::gateway::{AppProtocol, Auth, AuthMethod, HttpRoute, LoginRule, Route, RouteOptions, RouteSecret};
+use model::gateway::{
+    AppProtocol, Auth, AuthMethod, HttpRoute, LOGOUTS_KEY, LoginRule, Route, RouteOptions, RouteSecret,
+};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,7 +41,8 @@ impl Site {
 
     fn publish_keys(&mut self) {
         let keys = self.keys.public_keys(Duration::ZERO, SystemTime::now());
-        let encoded = rmp_serde::to_vec_named(&LoginService { url: "https://servers.test".to_owned(), keys }).unwrap();
+        let service = LoginService { url: "https://servers.test".to_owned(), keys, recheck_s: Some(1000) };
+        let encoded = rmp_serde::to_vec_named(&service).unwrap();
         self.cluster.table.secrets.insert(SERVICE_KEY.to_owned(), Arc::new(RouteSecret(encoded)));
         self.cluster.publish();
     }
@@ -67,6 +70,12 @@ impl Site {
 
     async fn finish(&self, grant: &str, target: &str, cookies: &str) -> Answer {
         self.open(&format!("x.a.test/admin/.ekiden/callback?grant={grant}&return={target}"), cookies).await
+    }
+
+    /// Returns the cookie of a session that the provider confirmed `age_s` ago.
+    async fn aged_session(&self, age_s: u64) -> String {
+        let started = self.open("x.a.test/admin", "").await;
+        format!("ekiden_session={}.{}", self.grant(&started, age_s), cookie(&started).split_once('=').unwrap().1)
     }
 
     /// Returns a session cookie.
@@ -174,4 +183,53 @@ async fn session_survives_a_restart_but_no_change_of_host_rules_or_keys() {
     site.keys = Keyring::generate(SystemTime::now()).unwrap();
     site.publish_keys();
     assert_eq!(site.open("x.a.test/admin", &session).await.status, 302);
+}
+
+#[tokio::test]
+async fn the_provider_must_confirm_an_old_session_while_the_servers_are_up() {
+    let site = Site::start().await;
+    for (age_s, has_leader, expect) in
+        [(100, true, [200, 200]), (600, true, [302, 200]), (1000, true, [302, 401]), (1000, false, [200, 200])]
+    {
+        site.cluster.nodes[EDGE].proxy.set_leader(has_leader);
+        let session = site.aged_session(age_s).await;
+        let page = site.open("x.a.test/admin", &session).await;
+        let form = site.send("POST", "x.a.test/admin", &[("cookie", &session)]).await;
+        assert_eq!([page.status, form.status], expect, "{age_s} {has_leader}");
+    }
+}
+
+#[tokio::test]
+async fn a_logout_ends_every_copy_of_the_session_and_no_other() {
+    let mut site = Site::start().await;
+    site.cluster.nodes[EDGE].proxy.set_leader(true);
+    let (copy, other) = (site.aged_session(600).await, site.log_in().await);
+    let started = site.open("x.a.test/admin", &copy).await;
+    let grant = site.grant(&started, 0);
+    let renewed = cookie(&site.finish(&grant, "/admin", &cookie(&started)).await);
+    let check = async |site: &Site, own_status: u16| {
+        for (session, status) in [(&copy, own_status), (&renewed, own_status), (&other, 200)] {
+            assert_eq!(site.send("POST", "x.a.test/admin", &[("cookie", session)]).await.status, status);
+        }
+    };
+    check(&site, 200).await;
+    site.open("x.a.test/admin/.ekiden/logout", &renewed).await;
+    check(&site, 401).await;
+    assert_eq!(site.finish(&grant, "/admin", &cookie(&started)).await.status, 403);
+    assert_ne!(cookie(&site.open("x.a.test/admin", &cookie(&started)).await), cookie(&started));
+
+    // Another process learns of the logout from the table.
+    let logouts = site.cluster.nodes[EDGE].proxy.unpublished_logouts();
+    let encoded = RouteSecret(rmp_serde::to_vec(&logouts).unwrap());
+    site.cluster.table.secrets.insert(LOGOUTS_KEY.to_owned(), Arc::new(encoded));
+    site.cluster.publish();
+    site.cluster.replace(EDGE).shutdown(Duration::ZERO).await;
+    check(&site, 401).await;
+    assert!(site.cluster.nodes[EDGE].proxy.unpublished_logouts().is_empty());
+
+    // A new leader learns of it from the edge.
+    site.cluster.table.secrets.remove(LOGOUTS_KEY);
+    site.cluster.publish();
+    check(&site, 401).await;
+    assert_eq!(site.cluster.nodes[EDGE].proxy.unpublished_logouts(), logouts);
 }

@@ -1,6 +1,7 @@
 //! Route options, apart from authentication and TLS.
 
 mod access;
+mod bypasses;
 mod compression;
 mod limits;
 mod responses;

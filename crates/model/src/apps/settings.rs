@@ -269,6 +269,10 @@ declare! {
         auth_oidc_allow: List { key: "auth.oidc.allow", label: "AUTH_OIDC_ALLOW", kind: Kind::List, requires: 12 },
         /// The path prefixes that need no authentication, such as `/healthz`.
         auth_except: List { key: "auth.except", label: "AUTH_EXCEPT", kind: Kind::List, requires: 12 },
+        /// Whether a cache in front of the edge may store protected responses, and so serve them to any client.
+        shared_cache: bool {
+            key: "sharedCache", label: "SHARED_CACHE", kind: Kind::Flag, default: "false", requires: 13
+        },
         /// Headers to set on responses, by name. An empty value removes the header.
         response_headers: String {
             key: "responseHeaders", label: "RESPONSE_HEADERS", kind: Kind::Headers, requires: 12

@@ -7,7 +7,7 @@
 //! 3. The edge stores the grant and the secret together as the session cookie, so a grant alone is useless.
 //!
 //! A grant is the session as JSON and its signature, each in URL-safe Base64 without padding, joined by a dot. Edges have
-//! only public keys, and keep no state.
+//! only public keys, and keep no state apart from the [`super::Logouts`].
 
 use super::LoginRule;
 use crate::AppId;
@@ -44,6 +44,9 @@ pub struct LoginService {
     pub url: String,
     /// The Ed25519 public keys that valid sessions may be signed with.
     pub keys: Vec<[u8; 32]>,
+    /// The age at which the provider must confirm a session again. `None` if it never has to.
+    #[serde(default)]
+    pub recheck_s: Option<u64>,
 }
 
 /// A visitor whom a route admits.

@@ -1,6 +1,6 @@
 //! A gateway's messages: with the leader over cluster RPC, and with its agent over a Unix socket.
 
-use super::{TableUpdate, Traffic};
+use super::{Logouts, TableUpdate, Traffic};
 use crate::{AppId, ClusterId, InstanceId, NodeId, Version};
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -70,6 +70,9 @@ pub enum FromGateway {
         /// The ports of TCP routes on which it cannot listen.
         #[serde(default)]
         closed_ports: Vec<u16>,
+        /// The logouts that its table lacks.
+        #[serde(default, skip_serializing_if = "Logouts::is_empty")]
+        logouts: Logouts,
     },
     /// Sent before each report, and immediately when a request is held. It names only apps that the leader's own table
     /// marks as able to sleep, so it never reaches a leader that cannot decode it.

@@ -26,6 +26,9 @@ pub struct RouteOptions {
     /// A route declares at most one. In a protected preview, the cluster's comes before it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub auth: Vec<Auth>,
+    /// Keep the app's cache headers although `allow` or `auth` protects the route.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub shared_cache: bool,
     /// Headers to set on responses, with lowercase names. An empty value removes the header.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub response_headers: Vec<(String, String)>,

@@ -32,6 +32,7 @@ impl PreviewProtection {
             return;
         }
         let mut options = route.options().cloned().unwrap_or_default();
+        options.shared_cache = false;
         if self.closes(route) {
             options.allow = Some(Vec::new());
         } else if !self.allow.is_empty() {

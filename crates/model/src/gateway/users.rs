@@ -33,6 +33,32 @@ pub fn parse_users(secret: &[u8]) -> Result<BTreeMap<&str, Password<'_>>, String
     if users.is_empty() { Err("it lists no user: write one user:password per line".to_owned()) } else { Ok(users) }
 }
 
+/// Returns the problem and the fix if a password looks like a hash from `htpasswd -d`.
+///
+/// Such a hash has no prefix, so the text may also be a real password. [`parse_users`] therefore accepts it, which keeps
+/// a list that is in use working.
+pub fn des_hash_problem(secret: &[u8]) -> Option<String> {
+    let is_suspect = |line: &str| {
+        !line.starts_with('#') && matches!(parse_line(line), Ok((_, Password::Plain(text))) if is_like_des(text))
+    };
+    let mut lines = std::str::from_utf8(secret).ok()?.trim_start_matches('\u{feff}').lines().map(str::trim);
+    let number = lines.position(is_suspect)? + 1;
+    Some(format!(
+        "line {number} looks like a DES hash, which is unsupported and would count as the password itself: create a \
+         bcrypt hash with `htpasswd -nB USER`"
+    ))
+}
+
+/// The traditional form has 13 characters, and the extended one 19 after an underscore. The last holds only four bits.
+fn is_like_des(text: &str) -> bool {
+    let (digits, length) = text.strip_prefix('_').map_or((text, 13), |digits| (digits, 19));
+    digits.len() == length
+        && digits.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"./".contains(&byte))
+        && digits.ends_with(|last| ".26AEIMQUYcgkosw".contains(last))
+        // Words rarely have a capital after their first letter, and about one hash in 500 has none.
+        && digits.bytes().skip(1).any(|byte| byte.is_ascii_uppercase())
+}
+
 fn parse_line(line: &str) -> Result<(&str, Password<'_>), String> {
     let parts = line.split_once(':').filter(|(user, password)| !user.is_empty() && !password.is_empty());
     let (user, password) = parts.filter(|_| !line.contains(char::is_control)).ok_or("is not user:password")?;
@@ -98,6 +124,18 @@ mod tests {
         ] {
             let why = parse_users(text.as_bytes()).err().unwrap();
             assert!(why.contains(expect) && !why.contains("hunter2"), "{why}");
+        }
+    }
+
+    #[test]
+    fn tells_des_hashes_from_ordinary_passwords() {
+        let problem = |password: &str| des_hash_problem(format!("#a:{password}\nb:{password}\r\n").as_bytes());
+        // From `crypt(3)`.
+        for hash in ["abNANd1rDfiNc", "_J9..saltLXKE4peqNCg"] {
+            assert!(problem(hash).is_some_and(|why| why.starts_with("line 2") && !why.contains(hash)), "{hash}");
+        }
+        for password in ["Mypassword122", "myPassword123", "my-Password12", "myPassword12", &hash("05")] {
+            assert_eq!(problem(password), None, "{password}");
         }
     }
 }

@@ -134,6 +134,9 @@ impl Connection<'_> {
                 if let (Some(table), Some(login)) = (&mut newest, keys.login) {
                     table.secrets.insert(model::gateway::login::SERVICE_KEY.to_owned(), login);
                 }
+                if let (Some(table), Some(logouts)) = (&mut newest, keys.logouts) {
+                    table.secrets.insert(model::gateway::LOGOUTS_KEY.to_owned(), logouts);
+                }
                 generation = keys.generation;
             }
             if let Some(newest) = newest {
@@ -195,7 +198,10 @@ impl Connection<'_> {
             match receive(receiver).await? {
                 FromGateway::Used(used) => usage.record(replica, used).await,
                 FromGateway::Hello { .. } => return Err(Error::Closed),
-                FromGateway::Report { traffic, mut problems, closed_ports } => {
+                FromGateway::Report { traffic, mut problems, closed_ports, logouts } => {
+                    if self.is_edge && !logouts.is_empty() {
+                        self.publisher.add_logouts(&logouts);
+                    }
                     problems.extend(self.outdated_problem());
                     let counted = (self.protocol == 0).then(|| super::usage::of_counters(&replica.local(), &traffic));
                     self.subscription.report(traffic, &problems, closed_ports);

@@ -11,7 +11,7 @@ use cluster::autoscale::TrafficSample;
 use cluster::{AppId, State, Timestamp};
 use control::{GatewayActivity, TrafficHistory};
 use imbl::OrdMap;
-use model::gateway::{CanaryTraffic, Challenge, RouteSecret, TlsCertificate, Traffic};
+use model::gateway::{CanaryTraffic, Challenge, Logouts, RouteSecret, TlsCertificate, Traffic};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -48,6 +48,7 @@ struct Inner {
     history: Mutex<History>,
     usage: UsageCollector,
     canaries: Mutex<Canaries>,
+    logouts: Mutex<Logouts>,
 }
 
 /// The part of the table that only edges receive.
@@ -63,6 +64,8 @@ pub(super) struct Keys {
     pub(super) secrets: OrdMap<String, Arc<RouteSecret>>,
     /// The encoded login service, if this server has an OIDC provider. It is the same in every term.
     pub(super) login: Option<Arc<RouteSecret>>,
+    /// The encoded [`Logouts`], once an edge has reported any.
+    pub(super) logouts: Option<Arc<RouteSecret>>,
 }
 
 /// A connected gateway.
@@ -93,6 +96,7 @@ impl Publisher {
             history: Mutex::default(),
             usage: UsageCollector::default(),
             canaries: Mutex::default(),
+            logouts: Mutex::default(),
         };
         Self { inner: Arc::new(inner) }
     }
@@ -117,6 +121,14 @@ impl Publisher {
     /// Sets the encoded [`model::gateway::login::LoginService`].
     pub(crate) fn set_login_service(&self, service: RouteSecret) {
         self.inner.keys.send_if_modified(|keys| keys.login.replace(Arc::new(service)) != keys.login);
+    }
+
+    /// Passes the logouts that an edge has reported on to all edges.
+    pub(super) fn add_logouts(&self, reported: &Logouts) {
+        let mut logouts = lock(&self.inner.logouts);
+        logouts.merge(reported, SystemTime::UNIX_EPOCH.elapsed().map_or(0, |time| time.as_secs()));
+        let encoded = Arc::new(RouteSecret(rmp_serde::to_vec(&*logouts).unwrap_or_default()));
+        self.inner.keys.send_if_modified(|keys| keys.logouts.replace(encoded) != keys.logouts);
     }
 
     /// Sends a challenge to the edges, and waits until every connected one has applied it.

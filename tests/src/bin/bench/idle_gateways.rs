@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use identity::{Identity, Stream};
 use link::{Greeting, Link, Receiver, Sender};
-use model::gateway::{FromGateway, GATEWAY_PROTOCOL, GATEWAY_TICKET, GatewayInfo, Table, ToGateway};
+use model::gateway::{FromGateway, GATEWAY_PROTOCOL, GATEWAY_TICKET, GatewayInfo, Logouts, Table, ToGateway};
 use std::time::Duration;
 use tokio::task::JoinSet;
 
@@ -94,7 +94,7 @@ async fn serve(mut sender: Sender<Stream>, mut receiver: Receiver<Stream>) -> Re
                 None => continue,
             },
             _ = reports.tick() => {
-                FromGateway::Report { traffic: Vec::new(), problems: Vec::new(), closed_ports: Vec::new() }
+                FromGateway::Report { traffic: Vec::new(), problems: Vec::new(), closed_ports: Vec::new(), logouts: Logouts::default() }
             }
         };
         sender.send(&response).await?;

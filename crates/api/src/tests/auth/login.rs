@@ -108,6 +108,7 @@ impl MockProvider {
             name_claim: "email".to_owned(),
             groups_claim: "groups".to_owned(),
             session_ttl: Duration::from_hours(12),
+            recheck_interval: Duration::from_hours(1),
             groups: vec![Grant::parse("pay", "deployer", "/pay").unwrap()],
         };
         let config = Config { login: Some(login), archive, ..Config::default() };

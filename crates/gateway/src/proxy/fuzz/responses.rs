@@ -42,7 +42,8 @@ async fn by_hyper(method: &Method, bytes: &[u8]) -> Option<Message> {
     let mut builder = hyper::client::conn::http1::Builder::new();
     builder.allow_spaces_after_header_name_in_responses(true).allow_obsolete_multiline_headers_in_responses(true);
     builder.ignore_invalid_headers_in_responses(true).max_headers(headers_max(bytes));
-    let (mut sender, connection) = builder.handshake(TokioIo::new(Pipe::from_app(bytes, &[]))).await.ok()?;
+    let (mut sender, connection) =
+        builder.handshake::<_, String>(TokioIo::new(Pipe::from_app(bytes, &[]))).await.ok()?;
     let mut connection = pin!(connection.fuse());
     let mut response = pin!(sender.send_request(request(method)));
     let response = poll_fn(|cx| {

@@ -16,6 +16,7 @@ use crate::proxy::router::Miss;
 use crate::proxy::view::{Target, View};
 use http::request::Parts;
 use http::{HeaderValue, Method, StatusCode, Version};
+use http_client::addresses::is_private;
 use model::gateway::{Challenge, HttpRoute, Route};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -52,9 +53,13 @@ pub(super) fn plan(
         Origin::Service { .. } => (None, None),
         Origin::Peer { .. } => (head.headers.remove(&INTERNAL), None),
     };
+    let untrusted_proxy = remote.filter(|remote| !remote.is_trusted && headers::names_client(&head.headers));
     let found = headers::clean(&mut head.headers, remote.is_none_or(|it| it.is_trusted));
     active.expects_continue = found.has_expectation;
     if let Some(remote) = remote {
+        if remote.is_trusted {
+            headers::remove_forwarding_lookalikes(&mut head.headers);
+        }
         head.headers.reserve(6);
         head.headers.entry(&REQUEST_ID).or_insert_with(headers::new_request_id);
         if shared.logger.is_some() {
@@ -87,6 +92,13 @@ pub(super) fn plan(
             record.set_target(target);
             if let Some(options) = &target.options {
                 *context = Some(Context::new(options, remote, &host, head, &shared.config.trusted_proxies));
+                // A public address in an allow list is more likely an office's own proxy than a load balancer.
+                if untrusted_proxy.is_some_and(|proxy| is_private(proxy.ip) && options.lists(proxy.ip)) {
+                    shared.untrusted_proxy.raise(|| untrusted_proxy_problem(target, remote));
+                }
+            }
+            if let Some(identity) = &target.identity {
+                identity.strip(&mut head.headers, &active.upload);
             }
             public(client, remote, target, head, &value, &host)?
         }
@@ -151,9 +163,12 @@ fn find_route<'a>(
     {
         return Err(LocalResponse::Challenge(response.clone()));
     }
-    view.router.find(&host.name, path).map_err(|miss| match miss {
+    view.route(&host.name, path).map_err(|miss| match miss {
         Miss::NotFound => not_found("no app has a route for this host and path"),
         Miss::Ambiguous => bad_request("the path could belong to more than one route; remove dot segments and escapes"),
+        Miss::Alias => {
+            bad_request("an app could take the path for a protected one; use that path, or give this one a route")
+        }
     })
 }
 
@@ -194,6 +209,14 @@ fn public(
     let address = remote.client(&head.headers, &config.trusted_proxies);
     remote.add_forwarding(&mut head.headers, value, host, address);
     Ok(Plan { is_https, ..Plan::new(target, call) })
+}
+
+fn untrusted_proxy_problem(target: &Target, proxy: &Remote) -> String {
+    format!(
+        "route {} admits every client of the proxy at {}, because its allow list contains that address: if it is your \
+         load balancer, add it to `trusted_proxies` in gateway.toml",
+        target.name, proxy.ip
+    )
 }
 
 fn authorize(view: &View, call: &Call, app: &App) -> Result<(), LocalResponse> {

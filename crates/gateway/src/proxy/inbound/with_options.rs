@@ -63,7 +63,7 @@ async fn admit(context: &mut Context, plan: &Plan, head: &mut Parts, active: &Ac
     }
     if !context.options.declared.auth.is_empty() {
         let mut visit = Visit { worker: &active.client.worker, target: &plan.target, head, context };
-        Box::pin(authenticate(&mut visit, &active.upload)).await?;
+        Box::pin(authenticate(&mut visit)).await?;
     }
     Ok(())
 }

@@ -12,7 +12,8 @@ use crate::proxy::worker::Worker;
 use http::header::HOST;
 use http::uri::Scheme;
 use http::{HeaderMap, HeaderValue, Request, Response, Uri};
-use http_client::addresses::{destinations, is_metadata};
+use http_client::addresses::{destinations, is_metadata, is_private};
+use ipnet::IpNet;
 use rustls::pki_types::ServerName;
 use std::collections::HashSet;
 use std::hash::{BuildHasher as _, RandomState};
@@ -28,6 +29,8 @@ pub(crate) enum ExternalError {
     Unresolved,
     /// The host has no address that a URL may lead to.
     Forbidden,
+    /// The host has only private addresses that the configuration does not list.
+    Private,
     Unreachable,
     Handshake,
     Broken,
@@ -76,9 +79,22 @@ async fn connect(shared: &Shared, url: &Uri) -> Result<Box<Http1>, ExternalError
     let containers = Arc::clone(&shared.view.load().containers);
     let is_allowed =
         |it: &SocketAddr| is_external(it.ip(), &containers) || (config.allow_loopback && it.ip().is_loopback());
-    let addresses: Vec<SocketAddr> = found.filter(is_allowed).collect();
+    let mut addresses: Vec<SocketAddr> = found.filter(is_allowed).collect();
     if addresses.is_empty() {
         return Err(ExternalError::Forbidden);
+    }
+    if let Some(networks) = &config.private_networks {
+        addresses.retain(|address| is_public_or_listed(address.ip(), networks));
+        if addresses.is_empty() {
+            return Err(ExternalError::Private);
+        }
+    } else if let Some(ip) = addresses.iter().map(SocketAddr::ip).find(|ip| is_private(*ip)) {
+        shared.private_auth_url.raise(|| {
+            format!(
+                "a route's `auth.forward.url` at {host} leads to the private address {ip}, and any route may reach \
+                 your private networks this way: list the addresses to allow in `forward_auth_networks` in gateway.toml"
+            )
+        });
     }
     let stream = identity::connect_staggered(&addresses).await.map_err(|it| failed(ExternalError::Unreachable, &it))?;
     socket::configure(&stream).map_err(|it| failed(ExternalError::Unreachable, &it))?;
@@ -93,7 +109,11 @@ async fn connect(shared: &Shared, url: &Uri) -> Result<Box<Http1>, ExternalError
     Ok(Http1::new(io))
 }
 
-/// Returns whether a URL may lead to an address. Private networks are allowed, since that is where such services run.
+fn is_public_or_listed(address: IpAddr, networks: &[IpNet]) -> bool {
+    !is_private(address) || networks.iter().any(|network| network.contains(&address.to_canonical()))
+}
+
+/// Returns whether any configuration can allow a URL to lead to an address.
 fn is_external(address: IpAddr, containers: &HashSet<IpAddr>) -> bool {
     destinations(address).all(|it| {
         let is_local = match it {
@@ -132,6 +152,20 @@ mod tests {
             "fd00:ec2::254",
         ] {
             assert!(!is_external(address.parse().unwrap(), &containers), "{address}");
+        }
+    }
+
+    #[test]
+    fn private_addresses_must_be_listed_in_every_notation() {
+        let allows = |address: &str| is_public_or_listed(address.parse().unwrap(), &["10.0.2.0/24".parse().unwrap()]);
+        for address in ["192.0.2.1", "2001:db8::1", "10.0.2.5", "::ffff:10.0.2.5"] {
+            assert!(allows(address), "{address}");
+        }
+        let embedded = ["::ffff:10.0.0.1", "64:ff9b::10.0.0.1", "2002:a00:1::"];
+        for address in
+            ["10.0.0.1", "172.16.0.1", "192.168.0.1", "100.64.0.1", "198.18.0.2", "fd12::1"].iter().chain(&embedded)
+        {
+            assert!(!allows(address), "{address}");
         }
     }
 }

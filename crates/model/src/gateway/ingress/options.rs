@@ -38,6 +38,7 @@ pub(super) fn resolve(app: &AppId, settings: &RouteSettings, redirects: bool) ->
         redirect_to: None,
         allow: allow(settings)?,
         auth: auth.into_iter().collect(),
+        shared_cache: settings.shared_cache(),
         response_headers: headers,
         hsts,
         compress: settings.compress(),

@@ -3,7 +3,9 @@
 use super::*;
 use cluster::Expect;
 use imbl::OrdMap;
-use model::gateway::{Challenge, FromGateway, GATEWAY_TICKET, GatewayInfo, Table, TlsCertificate, ToGateway, Traffic};
+use model::gateway::{
+    Challenge, FromGateway, GATEWAY_TICKET, GatewayInfo, Logouts, Table, TlsCertificate, ToGateway, Traffic,
+};
 
 /// A scripted gateway.
 struct Gateway {
@@ -77,7 +79,12 @@ async fn relayed_gateway_follows_the_table_until_the_leader_changes() {
     let traffic = Traffic { app: app.clone(), route, requests: 5, errors: 1, latency: [0; _], active: 2, canary: None };
     let unknown = Traffic { route: "other/".to_owned(), ..traffic.clone() };
     let problems = vec!["port 81 is in use".to_owned()];
-    let report = FromGateway::Report { traffic: vec![traffic.clone(), unknown], problems, closed_ports: vec![81] };
+    let report = FromGateway::Report {
+        traffic: vec![traffic.clone(), unknown],
+        problems,
+        closed_ports: vec![81],
+        logouts: Logouts::default(),
+    };
     gateway.link.send(&report).await.unwrap();
     let reported = async {
         while leader.gateway_activity().connected[&7].is_empty() {
@@ -193,6 +200,32 @@ async fn only_edges_get_keys_and_a_challenge_waits_for_them() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn logouts_reach_every_edge() {
+    let group = TestCluster::start(1).await;
+    let leader = &group.controls[&group.leader(None).await];
+    deploy_web(leader).await;
+    let mut edges = Vec::new();
+    for agent in [1, 2] {
+        approve(leader, agent, true).await;
+        let mut edge = Gateway::connect(leader, agent, true, None).await;
+        edge.wait_for(|_| true).await;
+        let logouts = Logouts::one(agent, u64::MAX);
+        let report =
+            FromGateway::Report { traffic: Vec::new(), problems: Vec::new(), closed_ports: Vec::new(), logouts };
+        edge.link.send(&report).await.unwrap();
+        edges.push(edge);
+    }
+    let has_both = |table: &Table| {
+        let Some(encoded) = table.secrets.get(model::gateway::LOGOUTS_KEY) else { return false };
+        let logouts: Logouts = rmp_serde::from_slice(&encoded.0).unwrap();
+        logouts.contains(1) && logouts.contains(2)
+    };
+    for edge in &mut edges {
+        edge.wait_for(has_both).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn gateway_of_another_cluster_is_rejected() {
     let group = TestCluster::start(1).await;
     let leader = &group.controls[&group.leader(None).await];
@@ -256,7 +289,12 @@ async fn only_approved_edges_get_user_lists_and_an_outdated_edge_is_reported() {
 
     outdated.wait_for(|it| !it.services.is_empty()).await;
     assert!(outdated.table.secrets.is_empty());
-    let report = FromGateway::Report { traffic: Vec::new(), problems: Vec::new(), closed_ports: Vec::new() };
+    let report = FromGateway::Report {
+        traffic: Vec::new(),
+        problems: Vec::new(),
+        closed_ports: Vec::new(),
+        logouts: Logouts::default(),
+    };
     outdated.link.send(&report).await.unwrap();
     let reported = async {
         while leader.gateway_activity().connected[&2].is_empty() {
@@ -292,7 +330,7 @@ async fn use_of_a_sleeping_app_wakes_it_whatever_the_gateways_protocol() {
             let (app, route) = (app.clone(), "web.example.com/".to_owned());
             let traffic =
                 vec![Traffic { app, route, requests: 1, errors: 1, latency: [0; _], active: 0, canary: None }];
-            FromGateway::Report { traffic, problems: Vec::new(), closed_ports: Vec::new() }
+            FromGateway::Report { traffic, problems: Vec::new(), closed_ports: Vec::new(), logouts: Logouts::default() }
         } else {
             FromGateway::Used(model::gateway::Usage { external: [app.clone()].into(), internal: [].into() })
         };

@@ -125,6 +125,7 @@ fn login(issuer: String, device_client: Option<(&str, Option<&str>)>) -> OidcCon
         name_claim: "email".to_owned(),
         groups_claim: "groups".to_owned(),
         session_ttl: Duration::from_hours(12),
+        recheck_interval: Duration::from_hours(1),
         groups: vec![Grant::parse("pay", "deployer", "/").unwrap(), Grant::parse("*", "viewer", "/").unwrap()],
     }
 }

@@ -3,7 +3,7 @@
 use percent_encoding::percent_decode_str;
 
 /// Returns whether a path starts with one of the prefixes, in whole segments, however an app reads it.
-pub(super) fn is_exempt(path: &str, prefixes: &[String]) -> bool {
+pub(crate) fn is_exempt(path: &str, prefixes: &[String]) -> bool {
     let has_prefix = |prefix: &String| {
         path.strip_prefix(prefix.trim_end_matches('/')).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     };

@@ -1,9 +1,9 @@
 //! Forward authentication: asks a service about each request, in the form of Traefik's `ForwardAuth`.
 
-use super::visit::{USER, Visit, deny, is_spelling_of, remove};
+use super::visit::{USER, Visit, deny};
 use crate::proxy::call::{Call, Caller, Failure, Hop};
 use crate::proxy::canary::Probe;
-use crate::proxy::headers;
+use crate::proxy::headers::{self, is_spelling_of, remove};
 use crate::proxy::options::Refusal;
 use crate::proxy::outbound::download::AppBody;
 use crate::proxy::outbound::exchange::{self, Outgoing, Reply};
@@ -194,6 +194,9 @@ fn explain_url(error: ExternalError) -> Refusal {
         ExternalError::Unresolved => "cannot resolve the host name of the authentication service",
         ExternalError::Forbidden => {
             "the authentication service has a loopback, link-local, container or cloud metadata address; use `app`"
+        }
+        ExternalError::Private => {
+            "the authentication service has a private address; add it to `forward_auth_networks` in gateway.toml"
         }
         ExternalError::Unreachable => UNREACHABLE,
         ExternalError::Handshake => {

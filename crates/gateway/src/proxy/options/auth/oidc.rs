@@ -6,6 +6,8 @@ mod grant;
 use super::visit::{EMAIL, GROUPS, USER, Visit, deny};
 use crate::proxy::headers::Host;
 use crate::proxy::options::Refusal;
+use crate::proxy::shared::Shared;
+use crate::proxy::signal::unix_s;
 use cookies::Cookies;
 use http::header::{ACCEPT, CACHE_CONTROL, HOST, LOCATION};
 use http::request::Parts;
@@ -14,7 +16,6 @@ use model::gateway::login::{
     Audience, CALLBACK_PATH, LoginService, PAGE_HEADERS, RouteSession, SERVICE_KEY, START_PATH, page, return_target,
 };
 use model::gateway::{ANY_HOST, LoginRule, Route};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 /// The path under the route's own that starts a login in which the provider asks for credentials again.
 const LOGIN_PATH: &str = "/.ekiden/login";
@@ -48,6 +49,7 @@ pub(super) fn check(allow: &[LoginRule], is_exempt: bool, visit: &mut Visit<'_>)
 
 /// A request, with what is needed to log its sender in.
 struct Login<'a> {
+    shared: &'a Shared,
     service: LoginService,
     audience: Audience<'a>,
     cookies: Cookies<'a>,
@@ -72,6 +74,7 @@ fn authenticate(allow: &[LoginRule], is_exempt: bool, visit: &Visit<'_>) -> Resu
     let view = visit.worker.shared.view.load();
     let service = view.table.secrets.get(SERVICE_KEY).and_then(|it| rmp_serde::from_slice(&it.0).ok());
     let login = Login {
+        shared: &visit.worker.shared,
         service: service.ok_or_else(|| unavailable(NO_PROVIDER))?,
         audience: Audience { app: &visit.target.app.id, host: &host.name, path: &route.path, allow },
         cookies: Cookies::new(&route.path, visit.context.is_https),
@@ -79,7 +82,7 @@ fn authenticate(allow: &[LoginRule], is_exempt: bool, visit: &Visit<'_>) -> Resu
         uri: &visit.context.uri,
         host: &host,
         is_https: visit.context.is_https,
-        now_s: SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |it| it.as_secs()),
+        now_s: unix_s(),
     };
     match subpath {
         CALLBACK_PATH => Err(login.finish()),
@@ -90,11 +93,28 @@ fn authenticate(allow: &[LoginRule], is_exempt: bool, visit: &Visit<'_>) -> Resu
 }
 
 impl Login<'_> {
+    /// Returns the request's session, unless the provider must confirm it again.
     fn session(&self) -> Option<RouteSession> {
-        self.cookies.sessions(&self.head.headers).take(SESSIONS_MAX).find_map(|cookie| {
-            let (grant, secret) = cookie.rsplit_once('.')?;
-            self.verify(grant, secret)
+        // Only a page can follow the redirect. It does so early, which leaves time for its scripts and forms.
+        let age_max_s = if is_navigation(self.head) { self.recheck_s() / 2 } else { self.recheck_s() };
+        self.sessions().map(|(session, _)| session).find(|session| self.age_s(session) < age_max_s)
+    }
+
+    /// Returns the sessions that have neither expired nor ended, with their secrets.
+    fn sessions(&self) -> impl Iterator<Item = (RouteSession, &str)> {
+        self.cookies.sessions(&self.head.headers).take(SESSIONS_MAX).filter_map(|cookie| {
+            let (grant, secret) = cookie.rsplit_once('.').filter(|(_, secret)| self.is_usable(secret))?;
+            Some((self.verify(grant, secret)?, secret))
         })
+    }
+
+    /// A check needs the servers, and routes must keep working without them.
+    fn recheck_s(&self) -> u64 {
+        self.service.recheck_s.filter(|_| self.shared.waker.has_leader()).unwrap_or(u64::MAX)
+    }
+
+    const fn age_s(&self, session: &RouteSession) -> u64 {
+        self.now_s.saturating_sub(session.issued_s)
     }
 
     fn verify(&self, grant: &str, secret: &str) -> Option<RouteSession> {
@@ -102,7 +122,11 @@ impl Login<'_> {
     }
 
     fn secrets(&self) -> impl Iterator<Item = &str> {
-        self.cookies.secrets(&self.head.headers).filter(|it| grant::is_secret(it)).take(SECRETS_MAX)
+        self.cookies.secrets(&self.head.headers).filter(|secret| self.is_usable(secret)).take(SECRETS_MAX)
+    }
+
+    fn is_usable(&self, secret: &str) -> bool {
+        grant::is_secret(secret) && !self.shared.logouts.contains(secret)
     }
 
     /// Responds to a request without a session.
@@ -116,7 +140,9 @@ impl Login<'_> {
 
     /// Sends the browser to the servers. It keeps a secret that it already has, since another tab may be using it.
     fn start(&self, target: &str, asks_again: bool) -> Refusal {
-        let Some(secret) = self.secrets().next().map(str::to_owned).or_else(grant::new_secret) else {
+        // A renewed session keeps its secret, so that a logout also ends the copies of its earlier cookies.
+        let known = self.sessions().map(|(_, secret)| secret).chain(self.secrets()).next();
+        let Some(secret) = known.map(str::to_owned).or_else(grant::new_secret) else {
             return deny(StatusCode::SERVICE_UNAVAILABLE, "the system's random number generator failed");
         };
         let mut query = form_urlencoded::Serializer::new(String::new());
@@ -141,7 +167,8 @@ impl Login<'_> {
         let url = format!("{}{}", self.origin(), return_target(&parameter("return"), self.audience.path));
         let granted = self.secrets().find_map(|secret| Some((self.verify(&grant, secret)?, secret)));
         let mut headers = HeaderMap::new();
-        if let Some((session, secret)) = granted.filter(|it| self.now_s.saturating_sub(it.0.issued_s) <= GRANT_TTL_S) {
+        let age_max_s = GRANT_TTL_S.min(self.recheck_s() / 2);
+        if let Some((session, secret)) = granted.filter(|(session, _)| self.age_s(session) < age_max_s) {
             self.cookies.set_session(&mut headers, &format!("{grant}.{secret}"), session.expires_s - self.now_s);
         } else if self.session().is_none() {
             // A redirect would start a login that may fail in the same way, without end.
@@ -154,6 +181,9 @@ impl Login<'_> {
     }
 
     fn log_out(&self) -> Refusal {
+        for (session, secret) in self.sessions() {
+            self.shared.logouts.insert(secret, session.expires_s);
+        }
         let mut headers = HeaderMap::new();
         self.cookies.clear(&self.head.headers, &mut headers);
         let link = format!("{}{LOGIN_PATH}", self.audience.path.trim_end_matches('/'));

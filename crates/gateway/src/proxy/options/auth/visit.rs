@@ -5,12 +5,12 @@ use crate::proxy::options::{Context, Refusal};
 use crate::proxy::view::Target;
 use crate::proxy::worker::Worker;
 use http::request::Parts;
-use http::{HeaderMap, HeaderName, StatusCode};
+use http::{HeaderName, StatusCode};
 
 pub(super) static USER: HeaderName = HeaderName::from_static("x-forwarded-user");
 pub(super) static EMAIL: HeaderName = HeaderName::from_static("x-forwarded-email");
 pub(super) static GROUPS: HeaderName = HeaderName::from_static("x-forwarded-groups");
-/// The headers that only the gateway sets on a route with authentication. Even trusted proxies cannot.
+/// The headers that only the gateway sets for an app with authentication. Even trusted proxies cannot.
 pub(super) static IDENTITY: [&HeaderName; 3] = [&USER, &EMAIL, &GROUPS];
 
 /// A request that needs authentication.
@@ -24,17 +24,4 @@ pub(crate) struct Visit<'a> {
 
 pub(super) fn deny(status: StatusCode, reason: &'static str) -> Refusal {
     Refusal::new(Rejection::Authentication, status, reason)
-}
-
-/// Compares lowercase header names as CGI, PHP and WSGI do, which turn punctuation into underscores.
-pub(super) fn is_spelling_of(name: &str, other: &str) -> bool {
-    let fold = |it: u8| if it.is_ascii_alphanumeric() { it } else { b'_' };
-    name.len() == other.len() && name.bytes().map(fold).eq(other.bytes().map(fold))
-}
-
-pub(super) fn remove(headers: &mut HeaderMap, is_removed: impl Fn(&HeaderName) -> bool) {
-    let names: Vec<HeaderName> = headers.keys().filter(|it| is_removed(it)).cloned().collect();
-    for name in names {
-        headers.remove(name);
-    }
 }
