@@ -81,6 +81,8 @@ pub struct ImportContext<'a> {
     pub env_files: &'a [(String, PathBuf)],
     /// Variables that always become secrets.
     pub secret_names: &'a [String],
+    /// Variables from outside the Compose file whose values may be written to the app file.
+    pub plain_names: &'a [String],
     /// The command that sets the project's secrets, for the comment at the top of the app file.
     pub import_command: &'a str,
     /// Looks up an environment variable. These override `.env`.

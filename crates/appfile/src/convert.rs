@@ -93,6 +93,7 @@ pub fn compose(request: &ComposeRequest) -> GeneratedAppFile {
         profiles: &[],
         env_files: &[],
         secret_names: &[],
+        plain_names: &[],
         import_command: "ekiden secret import --from compose.yaml",
         var: &|_| None,
         read: &|_| Err(io::ErrorKind::NotFound.into()),

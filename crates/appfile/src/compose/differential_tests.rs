@@ -141,6 +141,7 @@ fn run_importer(dir: &Path, bytes: &[u8]) -> Option<Import> {
         profiles: &[],
         env_files: &[],
         secret_names: &[],
+        plain_names: &[],
         import_command: "",
         read_tree: &|_| Err(std::io::ErrorKind::NotFound.into()),
         var: &|name| ENVIRONMENT.iter().find(|it| it.0 == name).map(|it| it.1.to_owned()),

@@ -35,7 +35,7 @@ const NOT_COPIED: [&str; 5] = ["annotations", "build", "develop", "env_file", "e
 const STRINGS: [&str; 7] = ["command", "entrypoint", "environment", "image", "labels", "logging", "user"];
 
 impl AppBuilder<'_> {
-    /// Writes `env`. Confidential values from outside the Compose file become secrets.
+    /// Writes `env`. Values from outside the Compose file become secrets, unless the user has named them as plain.
     pub(super) fn environment(&mut self, service: &Node) {
         let mut inline = Definitions::new();
         for field in service.get("environment").map(|it| self.strings("environment", it)).unwrap_or_default() {
@@ -119,7 +119,10 @@ impl AppBuilder<'_> {
         if value.is_empty() {
             return json!("");
         }
-        if is_requested || (entry.is_sensitive() && !parts.is_empty()) {
+        let plain = self.project.context.plain_names;
+        let is_private = |part: &Variable| !part.origin.is_empty() && !plain.contains(&part.name);
+        let is_secret = parts.iter().any(is_private) || (entry.is_sensitive() && !parts.is_empty());
+        if is_requested || (is_secret && !plain.contains(variable)) {
             // A value that is exactly one variable is named after it, so that services share the secret.
             let wanted = match &parts[..] {
                 [only] if only.value == *value => &only.name,
@@ -128,7 +131,10 @@ impl AppBuilder<'_> {
             let description = format!("variable {wanted}");
             return json!({ "secret": self.secret(wanted, SecretSource::Text(value.clone()), description) });
         }
-        if entry.is_sensitive() && !matches!(&*value.to_ascii_lowercase(), "true" | "false" | "yes" | "no") {
+        if entry.is_sensitive()
+            && parts.is_empty()
+            && !matches!(&*value.to_ascii_lowercase(), "true" | "false" | "yes" | "no")
+        {
             let message = format!(
                 "`{variable}` is in plain text, as in the Compose file; `--secret {}` makes it the secret {}/{}",
                 crate::text::shell_word(variable),

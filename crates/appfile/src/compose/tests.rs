@@ -19,6 +19,7 @@ pub(super) fn try_import(text: &str, files: Files<'_>, profiles: &[&str]) -> Res
         profiles: &profiles,
         env_files: &[],
         secret_names: &[],
+        plain_names: &[],
         import_command: "ekiden secret import --from compose.yaml",
         var: &|name| (name == "HOME").then(|| "/home/anna".to_owned()),
         read_tree: &|path| tree_at(path, files),
@@ -257,8 +258,8 @@ services:
     assert_eq!(web["container"]["docker"]["image"], "web");
     assert_eq!(web["args"], json!(["serve"]));
     let token = json!({ "secret": "api-token" });
-    assert_eq!(web["env"], json!({ "A": "1", "C": "3", "API_TOKEN": token, "B": "2" }));
-    assert_eq!(secrets(&import), ["api-token=hush"]);
+    assert_eq!(web["env"], json!({ "A": "1", "C": { "secret": "c" }, "API_TOKEN": token, "B": "2" }));
+    assert_eq!(secrets(&import), ["api-token=hush", "c=3"]);
 }
 
 #[test]

@@ -222,7 +222,7 @@ fn rejects_replicas_that_cannot_work() {
 #[test]
 fn too_many_services_are_reported_as_services() {
     for (kind, expected) in [
-        ("postgres", "the app uses 500 services with a password, but the limit is 64"),
+        ("postgres", "the app uses 500 services with a password, but the limit is 192"),
         ("memcached", "the app uses 500 services, but the limit is 256"),
     ] {
         let services: Vec<String> = (0..500).map(|it| format!("s{it}: {kind}")).collect();

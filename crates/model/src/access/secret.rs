@@ -20,8 +20,8 @@ pub const CIPHERTEXT_BYTES_MAX: usize = 32 << 20;
 /// Values retained per secret, in addition to those in use.
 pub const SECRET_VERSIONS_KEPT: usize = 5;
 
-/// Maximum secrets per app. They are sent to the agent in one message.
-pub const SECRETS_PER_APP_MAX: usize = 64;
+/// Maximum secrets per app. They are sent to the agent in one message, of whose 16 MiB they can take 12.
+pub const SECRETS_PER_APP_MAX: usize = 192;
 
 /// A plaintext secret. To prevent leaks, `Debug` hides it and it does not implement `Serialize`.
 #[derive(Clone, PartialEq, Eq)]

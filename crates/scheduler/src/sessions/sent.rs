@@ -9,7 +9,7 @@ use std::io;
 use std::sync::Arc;
 
 /// Target size of an assignment message. One more assignment always fits in the frame, because a definition is at most
-/// 1 MiB (one command) and its secrets at most 4 MiB.
+/// 1 MiB (one command) and its secrets at most 12 MiB.
 pub const PART_BYTES: usize = 1 << 20;
 
 /// Upper bound on an encoded ID's size.

@@ -31,7 +31,7 @@ function read(text: string): ParsedPairs & { error?: string } {
 function Paste({ current, stage }: { current: Variable[]; stage: Stage }) {
   const id = useId();
   const [text, setText] = useState("");
-  const [choice, choose] = useState<SecretChoice>("confidential");
+  const [choice, choose] = useState<SecretChoice>("all");
   const { pairs, warnings, error } = read(text);
   const edits = pastedEdits(current, pairs, choice);
   const secrets = edits.filter(([, it]) => it?.isSecret).map(([name]) => name);
@@ -57,7 +57,7 @@ function Paste({ current, stage }: { current: Variable[]; stage: Stage }) {
         <div class="stack">
           <Choice
             label="Store as secrets" value={choice} onValue={(it) => choose(it as SecretChoice)} hint={secrets.length > 0 ? `Secrets: ${secrets.join(", ")}.` : undefined}
-            options={[["confidential", "Values that look confidential"], ["all", "All values"], ["none", "Only variables that are secrets now"]]}
+            options={[["all", "All values"], ["confidential", "Values that look confidential"], ["none", "Only variables that are secrets now"]]}
           />
         </div>
         <div class="row buttons footer">

@@ -53,7 +53,7 @@ async fn an_import_is_one_deployment_that_leaves_the_rest_of_the_app_alone() {
     let ((_dir, user), fake) = (project(FILE), cluster(Some(json!({ "env": { "SAME": "1" } }))));
     let env = "SAME=1\nexport MODE='a b'\nDB_PASSWORD=hush\nPORT=1\nDATABASE_URL=postgres://a:hush@localhost/a\n";
     fs::write(user.dir.join(".env"), env).unwrap();
-    let seen = fake.run_as(&user, "config import").await;
+    let seen = fake.run_as(&user, "config import --plain=SAME,MODE").await;
     assert!(seen.contains("DATABASE_URL is skipped") && seen.contains("/demo/web  updated"), "{seen}");
     assert!(!seen.contains("hush") && !app_file(&user).contains("hush"), "{seen}");
     let [_, deploy] = &fake.changes()[..] else { panic!("{:?}", fake.changes()) };
@@ -69,13 +69,51 @@ async fn an_import_is_one_deployment_that_leaves_the_rest_of_the_app_alone() {
 async fn an_import_keeps_secrets_and_skips_local_databases() {
     let text = "project: demo\napps:\n  web:\n    image: a\n    env: { DB_PASSWORD: { secret: DB_PASSWORD } }\n    \
                 secrets: { DB_PASSWORD: { source: demo/web.db-password } }\n";
-    for (line, n_secrets_set) in [("config import", 0), ("config import --overwrite", 1)] {
+    for (line, n_secrets_set) in [("config import --plain=A", 0), ("config import --plain=A --overwrite", 1)] {
         let ((_dir, user), fake) = (project(text), cluster(None));
         fs::write(user.dir.join(".env"), "A=1\nDB_PASSWORD=hush\nDATABASE_URL=postgres://localhost/a\n").unwrap();
         let seen = fake.run_as(&user, line).await;
         assert!(seen.contains("`use: { db: postgres }`") && !app_file(&user).contains("DATABASE_URL"), "{seen}");
         assert_eq!(fake.changes().len(), n_secrets_set, "{seen}");
     }
+}
+
+#[tokio::test]
+async fn an_import_writes_no_value_to_the_file_unless_told_to() {
+    for (line, is_plain) in [("config import", false), ("config import --plain .env", true)] {
+        let secret = json!({ "path": "/demo/web.hook", "version": V2, "by": "anna", "users": [] });
+        let ((_dir, user), fake) = (project(FILE), cluster(None).on("PUT /v3/secrets/demo/web.hook", 200, secret));
+        fs::write(user.dir.join(".env"), "HOOK=https://hooks.example/hush\n").unwrap();
+        for _ in 0..2 {
+            let seen = fake.run_as(&user, line).await;
+            assert!(seen.ends_with("exit 0\n"), "{seen}");
+            assert_eq!((app_file(&user).contains("hush"), fake.changes().len()), (is_plain, usize::from(!is_plain)));
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_import_that_cannot_work_changes_nothing() {
+    let ((_dir, user), fake) = (project(FILE), cluster(None));
+    fs::write(user.dir.join(".env"), (0..300).map(|n| format!("V{n}=1")).collect::<Vec<_>>().join("\n")).unwrap();
+    for (line, expect) in [("config import", "would use 301 secrets"), ("config import --plain=W", "names W")] {
+        let seen = fake.run_as(&user, line).await;
+        assert!(seen.contains(expect), "{seen}");
+        assert_eq!((app_file(&user).as_str(), fake.changes().len()), (FILE, 0));
+    }
+}
+
+#[tokio::test]
+async fn a_compose_import_writes_no_value_of_an_env_file_unless_told_to() {
+    let (_dir, user) = project("");
+    fs::remove_file(user.dir.join("ekiden.yaml")).unwrap();
+    fs::write(user.dir.join(".env"), "HOOK=hush\nLEVEL=verbose\n").unwrap();
+    let compose =
+        "name: demo\nservices:\n  web: { image: a, env_file: .env, environment: { URL: 'https://a/${HOOK}' } }\n";
+    fs::write(user.dir.join("compose.yaml"), compose).unwrap();
+    let seen = FakeServer::new().run_as(&user, "init --from compose.yaml --plain LEVEL").await;
+    assert!(seen.contains("secret import --from compose.yaml --plain LEVEL"), "{seen}");
+    assert!(!app_file(&user).contains("hush") && app_file(&user).contains("verbose"), "{}", app_file(&user));
 }
 
 #[tokio::test]

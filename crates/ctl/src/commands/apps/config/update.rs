@@ -17,7 +17,7 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
 use std::path::Path;
-use wire::definition::SECRET_BYTES_MAX;
+use wire::definition::{SECRET_BYTES_MAX, SECRETS_PER_APP_MAX};
 use wire::v2::DeploymentResult;
 use wire::v3::{self, DeployResponse};
 
@@ -130,6 +130,23 @@ impl Update {
                 Err(change) => change,
             };
             changes.push((name, change));
+        }
+        for (id, definition) in selection.written.iter().chain(deployed) {
+            let [_, (_, entries)] = variables::entries(definition, &changes)?;
+            let kept = definition["secrets"]
+                .as_object()
+                .into_iter()
+                .flat_map(Map::keys)
+                .filter(|name| !entries.contains_key(*name));
+            let count = kept.count() + entries.values().filter(|entry| !entry.is_null()).count();
+            if count > SECRETS_PER_APP_MAX {
+                let what = format!(
+                    "{id} would use {count} secrets, but the limit is {SECRETS_PER_APP_MAX}; nothing was changed"
+                );
+                return Err(
+                    Error::new(Kind::Invalid, what).hint("use `--plain` for the values that are not confidential")
+                );
+            }
         }
         let patches = deployed.iter().map(|(id, it)| Ok((id.clone(), variables::patch(it, &changes)?)));
         Ok(Self { patches: patches.collect::<Result<_>>()?, changes, secrets })

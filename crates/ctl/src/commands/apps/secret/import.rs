@@ -126,6 +126,14 @@ fn referenced_secrets(session: &Session<'_>) -> BTreeSet<String> {
 /// Returns the group for the secrets: the project's own, unless the app file expects all of them in one other group.
 /// That happens when the project was renamed or is checked out under another directory name.
 fn group_of<'a>(secrets: &[Secret], own: &'a str, referenced: &'a BTreeSet<String>) -> &'a str {
+    // An app file from an earlier release has some of the values in plain text.
+    let is_referenced = |secret: &&Secret| referenced.iter().any(|path| path.ends_with(&format!("/{}", secret.name)));
+    let is_confidential = |secret: &Secret| match &secret.source {
+        SecretSource::Text(value) => appfile::compose::is_confidential(&secret.name, value),
+        _ => true,
+    };
+    let secrets: Vec<&Secret> =
+        secrets.iter().filter(|secret| is_confidential(secret) || is_referenced(secret)).collect();
     let has_all = |group: &&str| secrets.iter().all(|it| referenced.contains(&format!("{group}/{}", it.name)));
     let groups: BTreeSet<&str> = referenced.iter().filter_map(|it| Some(it.rsplit_once('/')?.0)).collect();
     match groups.into_iter().filter(has_all).collect::<Vec<_>>()[..] {

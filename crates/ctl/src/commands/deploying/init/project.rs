@@ -19,9 +19,12 @@ pub(crate) struct ComposeOptions {
     /// With --from: read variables from this file instead of .env; repeatable
     #[arg(long = "env-file", value_name = "FILE", requires = "from")]
     env_files: Vec<String>,
-    /// With --from: store this variable as a secret even if it does not look like one; repeatable
+    /// With --from: store this variable as a secret even if the Compose file has its value; repeatable
     #[arg(long = "secret", value_name = "VARIABLE", requires = "from")]
     secret_names: Vec<String>,
+    /// With --from: write this variable of an env file or the environment to the app file, not to a secret; repeatable
+    #[arg(long = "plain", value_name = "VARIABLE", requires = "from", value_delimiter = ',')]
+    plain_names: Vec<String>,
 }
 
 /// A Compose project as the user specified it.
@@ -48,6 +51,7 @@ impl ComposeProject<'_> {
             profiles: &self.options.profiles,
             env_files: &env_files,
             secret_names: &self.options.secret_names,
+            plain_names: &self.options.plain_names,
             import_command: &self.import_command(),
             var: &|name| session.raw_var(name),
             read_tree: &crate::manifest::mounted_files::read,
@@ -58,14 +62,16 @@ impl ComposeProject<'_> {
 
     /// Returns the command that sets this project's secrets.
     pub(crate) fn import_command(&self) -> String {
-        let ComposeOptions { profiles, env_files, secret_names } = self.options;
+        let ComposeOptions { profiles, env_files, secret_names, plain_names } = self.options;
         let option = |option: &str, value: &str| {
             let separator = if value.starts_with('-') { '=' } else { ' ' };
             format!("--{option}{separator}{}", shell_word(value))
         };
         let mut words = vec![format!("ekiden secret import --from {}", shell_path(self.file))];
         words.extend(self.name.map(|it| option("name", it)));
-        for (name, values) in [("profile", profiles), ("env-file", env_files), ("secret", secret_names)] {
+        for (name, values) in
+            [("profile", profiles), ("env-file", env_files), ("secret", secret_names), ("plain", plain_names)]
+        {
             words.extend(values.iter().map(|it| option(name, it)));
         }
         words.join(" ")

@@ -124,14 +124,17 @@ async fn passwords_become_secrets_or_are_announced() {
                 environment: [PGPASSWORD, APP_KEY, MYSQL_PWD, PIN, LEVEL]";
     let dotenv = "DB_PASSWORD=hush1\nPGPASSWORD=hush2\nAPP_KEY=hush3\nMYSQL_PWD=hush4\nPIN=hush5\nLEVEL=info\n";
     let project = Project::service(keys).with(".env", dotenv);
-    assert_has(&project.init("").await.0, "values from .env are copied to the app file in plain text: LEVEL, PIN;");
+    assert_has(
+        &project.init("--plain LEVEL,PIN").await.0,
+        "values from .env are copied to the app file in plain text: LEVEL, PIN;",
+    );
     let (seen, apps) = project.init("--force --secret PIN").await;
     assert_has(&seen, "4:39: services.web.healthcheck.test.2: the value of `DB_PASSWORD` from .env is copied");
     assert_has(&seen, "services.web.labels.auth: the value of `DB_PASSWORD` from .env is copied");
     assert_has(&seen, "  ekiden secret import --from compose.yaml --secret PIN\n");
     assert!(!apps["web"]["env"].to_string().contains("hush") && !seen.contains("hush"), "{apps}{seen}");
     let expected = ["/shop/app-key=hush3", "/shop/mysql-pwd=hush4", "/shop/pgpassword=hush2", "/shop/pin=hush5"];
-    project.check_secrets("--secret PIN", &expected).await;
+    project.check_secrets("--plain LEVEL", &expected).await;
 }
 
 #[tokio::test]
@@ -154,7 +157,10 @@ async fn env_files_are_read_in_the_forms_that_compose_accepts() {
         assert_eq!(Project::service("").with(".env", dotenv).init("").await.1["web"]["image"], "bb:2");
     }
     let project = Project::service("env_file: web.env").with("web.env", "discovery.type=single-node\nLEVEL=info\n");
-    assert_eq!(project.init("").await.1["web"]["env"], json!({ "discovery.type": "single-node", "LEVEL": "info" }));
+    assert_eq!(
+        project.init("--plain discovery.type,LEVEL").await.1["web"]["env"],
+        json!({ "discovery.type": "single-node", "LEVEL": "info" })
+    );
 
     let project = Project::service("").with(".env", b"A=1\nTAG=f\xfcr\n").with("prod.env", "TAG=3");
     let seen = project.run("init --from compose.yaml").await;
