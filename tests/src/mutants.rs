@@ -194,6 +194,10 @@ pub enum Mutant {
     PrunesFirst,
     /// Gateways report each version of a canary release as the other.
     SwapsCanaryVersions,
+    /// Every preview may run jobs on its base's data.
+    AllowsBaseMigrations,
+    /// A preview's routes do not follow those of its base.
+    ForgetsBaseGuards,
     /// Setting a secret runs a scheduled job that uses it.
     RunsJobsForSecrets,
     /// A preview's copies keep the hostnames of their originals.
@@ -286,19 +290,26 @@ impl Mutant {
         (Self::RisesAlone, &["formats"], 1),
         (Self::WritesAhead, &["formats"], 1),
         (Self::ForgetsFailedReleases, &["migrations"], 2),
-        (Self::IgnoresBuildSources, &["migrations"], 1),
+        (Self::IgnoresBuildSources, &["migrations"], 2),
         (Self::IgnoresEnvironments, &["environments"], 2),
         (Self::PrunesFirst, &["pruning"], 1),
         (Self::SwapsCanaryVersions, &["canaries"], 2),
+        (Self::AllowsBaseMigrations, &["previews"], 3),
+        (Self::ForgetsBaseGuards, &["previews"], 3),
         (Self::RunsJobsForSecrets, &["triggers"], 1),
-        (Self::SharesHostnames, &["hostnames"], 2),
+        (Self::SharesHostnames, &["hostnames"], 1),
     ];
 
     /// Whether this bug shows only with the workload of [`crate::sim::stack`].
     pub const fn needs_stack(self) -> bool {
         matches!(
             self,
-            Self::ForgetsFailedReleases | Self::RunsJobsForSecrets | Self::SharesHostnames | Self::IgnoresBuildSources
+            Self::ForgetsFailedReleases
+                | Self::RunsJobsForSecrets
+                | Self::SharesHostnames
+                | Self::AllowsBaseMigrations
+                | Self::ForgetsBaseGuards
+                | Self::IgnoresBuildSources
         )
     }
 

@@ -220,6 +220,8 @@ browserTest("variables are added, changed, removed, pasted and made secret in on
   await button(page, "Paste .env").click();
   await field(dialog, "Variables").fill('# pasted\nexport PEM="one\ntwo"');
   await assertAccessible(page);
+  await dialog.getByText("Secrets: PEM.").waitFor();
+  await dialog.getByLabel("Store as secrets").selectOption("confidential");
   await button(dialog, "Add 1 variable").click();
   await tab(page, "Logs");
   await page.getByRole("link", { name: "Continue editing" }).click();
@@ -373,7 +375,7 @@ browserTest("a dialog keeps its input, and allows a base migration only when ask
     return sent.postDataJSON();
   };
   assert.ok(!("allowBaseMigration" in await submit()));
-  await dialog.getByLabel("Allow the release command to run against the base's database").check();
+  await dialog.getByLabel("Allow jobs and release commands to change the base's data").check();
   assert.equal((await submit()).allowBaseMigration, true);
   await dialog.getByLabel("Skip the release command").check();
   const { allowBaseMigration, skipRelease } = await submit();

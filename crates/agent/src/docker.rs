@@ -35,6 +35,7 @@ mod seed;
 mod service_names;
 mod shared_volumes;
 mod spec;
+mod stdin;
 mod subnets;
 mod uploaded;
 mod volumes;
@@ -574,6 +575,7 @@ impl Docker {
             let options = None::<StartContainerOptions>;
             let started = self.call("start", WRITE_DEADLINE, |it| it.start_container(&piece.name, options)).await;
             started.map_err(|it| (with_container_name(it, piece), n))?;
+            self.size_terminal(piece).await;
             // The gateway identifies callers by address, and a pod's first container may call before the last starts.
             if n == 0
                 && pieces.len() > 1

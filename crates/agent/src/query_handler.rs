@@ -117,7 +117,8 @@ impl QueryHandler {
             AgentQuery::Image(query) => self.send_image(&query, link).await,
             AgentQuery::Orphans => self.send_orphans(link).await,
             AgentQuery::Data(query) => self.send_data(query, link).await,
-            AgentQuery::Exec(_) | AgentQuery::Tunnel(_) if !self.allows_exec() => exec::refuse(link).await,
+            AgentQuery::Exec(_) if !self.allows_exec() => exec::refuse(link).await,
+            AgentQuery::Tunnel(query) if query.target.needs_exec() && !self.allows_exec() => exec::refuse(link).await,
             AgentQuery::Exec(query) => exec::serve(&self.docker, query, link).await,
             AgentQuery::Tunnel(query) => {
                 // Tunnels have their own limits. A connection pool must not crowd out the probes of replicas.

@@ -73,6 +73,13 @@ async fn run(
                 .await
                 .map_err(|error| format!("the connection to port {port} failed: {error}"))
         }
+        TunnelTarget::Stdin { is_terminal } => {
+            let _turn = limits
+                .connections
+                .try_acquire()
+                .map_err(|_| format!("the node already forwards {CONNECTIONS_MAX} connections"))?;
+            docker.attach_stdin(query.instance, is_terminal, input, &output).await
+        }
         TunnelTarget::Download { path } => {
             let send = move |root: &Root| {
                 let source = download::Source::open(root, &path)?;

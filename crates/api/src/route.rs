@@ -134,6 +134,7 @@ pub enum Endpoint {
     InstanceExec,
     InstanceExplain,
     InstanceDownload,
+    InstanceAttach,
     InstancePortForward,
     InstanceUpload,
     Leader,
@@ -250,6 +251,7 @@ impl Endpoint {
             self,
             Self::ImageUpload
                 | Self::InstanceExec
+                | Self::InstanceAttach
                 | Self::InstanceDownload
                 | Self::InstancePortForward
                 | Self::InstanceUpload

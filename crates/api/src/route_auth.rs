@@ -81,7 +81,7 @@ fn methods(spec: &AppSpec) -> Vec<AuthMethod> {
     routes.iter().filter_map(Route::options).flat_map(|it| &it.auth).map(|it| it.method.clone()).collect()
 }
 
-fn definitions(command: &Command) -> Vec<&AppSpec> {
+pub(crate) fn definitions(command: &Command) -> Vec<&AppSpec> {
     match command {
         Command::PutApps { apps, .. } => apps.iter().map(|it| &it.0).collect(),
         Command::Deploy { request } | Command::PutEnvironment { request, .. } => {

@@ -8,13 +8,13 @@ pub mod fixed_addresses;
 pub(crate) mod hostnames;
 mod hosts;
 mod services;
+pub mod shared_data;
 
 pub use model::{CopyOptions, ReleaseMode};
 
 use crate::state::State;
 use crate::state::environments::rebase_path;
 use crate::state::format_version::COPIED_DATA;
-use databases::{Database, Shared};
 use hostnames::Hostnames;
 use hosts::PreviewHosts;
 use model::catalog::{LABEL, NAME_OVERRIDE, dns_label};
@@ -23,6 +23,7 @@ use model::{
     RunSpec, UpgradeStrategy, Volume, VolumeMode,
 };
 use services::Passwords;
+use shared_data::Preview;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Lowercase prefixes of the labels that configure load balancer routes.
@@ -104,8 +105,7 @@ pub fn copies(
     let is_copied =
         |it: &AppSpec| rebase_path(&PathId::from(&it.id), base, path).is_some_and(|it| apps.contains(&it.as_app()));
     let specs = || originals().map(|it| &it.current.spec);
-    let databases = specs().filter(|it| databases::is_database(it));
-    let databases = databases.map(|spec| Database { spec, is_copied: is_copied(spec) }).collect();
+    let databases = specs().filter(|it| databases::is_database(it) && is_copied(it)).collect();
     let hostnames = Hostnames::of(specs().filter(|it| is_copied(it)), path);
     let hosts = PreviewHosts::of(state, base, path, specs());
     let passwords = Passwords::of(specs().filter(|it| is_copied(it)), base, path);
@@ -129,6 +129,7 @@ pub fn copies(
     if !wrong.is_empty() {
         return Err(wrong);
     }
+    copying.check_jobs(&mut copies)?;
     let others = state.apps_in(path).filter(|it| !it.removing && copies.iter().all(|copy| copy.id != it.id));
     // Do not rerun jobs for this. Release jobs follow their apps.
     let others = others.filter(|it| !it.current.spec.is_unscheduled_job());
@@ -156,7 +157,8 @@ struct Copier<'a> {
     /// The environment's apps after the copy.
     apps: BTreeSet<AppId>,
     release: ReleaseMode,
-    databases: Vec<Database<'a>>,
+    /// The base's databases that the environment has copies of.
+    databases: Vec<&'a AppSpec>,
     hostnames: Hostnames<'a>,
     hosts: PreviewHosts<'a>,
     passwords: Passwords,
@@ -199,9 +201,8 @@ impl Copier<'_> {
         }
         copy.run.secret_env.retain(|name, _| !requested.env.contains_key(name));
         copy.run.env.extend(requested.env.clone());
-        let shared_database = self.copy_release_command(original, requested, &mut copy);
-        // No option overrides a fixed address, so it must be reported first.
-        wrong.extend(shared_database.map(|why| self.fixed_address(&copy).unwrap_or(why)));
+        let command = self.state.release_command(original).filter(|_| self.release != ReleaseMode::Skip);
+        ReleaseCommand::store(command.as_ref(), &mut copy.policy.settings);
         if let Some(data) = requested.data.as_ref().filter(|it| !it.is_for(&copy.id) && !it.is_for(&original.id)) {
             let group = data.name.parent();
             wrong.push(format!("cannot start from the snapshot {data}, which is available only to apps in '{group}'"));
@@ -238,10 +239,8 @@ impl Copier<'_> {
 
     /// Returns the problem and the fix if the copy has a fixed address of a database that the environment has copied.
     fn fixed_address(&self, copy: &AppSpec) -> Option<String> {
-        let copied =
-            self.databases.iter().filter(|database| database.is_copied && self.state.format_version() >= COPIED_DATA);
-        let originals: Vec<&AppSpec> = copied.map(|database| database.spec).collect();
-        fixed_addresses::in_definition(self.state, copy, &originals)
+        fixed_addresses::in_definition(self.state, copy, &self.databases)
+            .filter(|_| self.state.format_version() >= COPIED_DATA)
     }
 
     /// Maps a dependency to the environment's copy. Dependencies on uncopied apps of the base are dropped, since those
@@ -253,37 +252,32 @@ impl Copier<'_> {
         }
     }
 
-    /// Gives the copy its original's release command, or returns why running that would be unsafe.
-    fn copy_release_command(&self, original: &AppSpec, requested: &CopyOptions, copy: &mut AppSpec) -> Option<String> {
-        let command = self.state.release_command(original).filter(|_| self.release != ReleaseMode::Skip);
-        ReleaseCommand::store(command.as_ref(), &mut copy.policy.settings);
-        // A release job can also be copied by its own name.
-        let owner = self.state.release_owner(&original.id).map(|it| &it.current.spec);
-        if self.release == ReleaseMode::AllowBase || (command.is_none() && owner.is_none()) {
-            return None;
-        }
-        let (what, fix) =
-            match databases::shared_database(self.state, owner.unwrap_or(original), requested, &self.databases)? {
-                Shared::App(app) => {
-                    let name =
-                        app.as_str().strip_prefix(self.base.as_str()).unwrap_or_default().trim_start_matches('/');
-                    (
-                        format!("'{app}'"),
-                        format!("Give the preview its own copy with `--data {name}=SNAPSHOT` or `--full`, "),
-                    )
+    /// Rejects the copies whose job or release command could change the base's data, or suspends such jobs on request.
+    fn check_jobs(&self, copies: &mut [AppSpec]) -> Result<(), Vec<CopyError>> {
+        let preview = Preview::with_changes(self.state, self.base, self.path, &copies.iter().collect::<Vec<_>>());
+        let problem = |copy: &AppSpec| {
+            let release = copy.release_command().and_then(|command| command.job(copy));
+            let own = Some(copy).filter(|copy| copy.policy.is_job() && copy.instances > 0);
+            let shared = release.iter().chain(own).find_map(|job| preview.changed_by(job))?;
+            let what = if release.is_some() { "its release command" } else { "is a job that" };
+            // No option overrides a fixed address, so it must be reported first.
+            Some(self.fixed_address(copy).unwrap_or_else(|| {
+                format!("{what} {}. `--skip-release` creates the preview without running it", shared.explain())
+            }))
+        };
+        let problems: Vec<Option<String>> = copies.iter().map(problem).collect();
+        let mut wrong = Vec::new();
+        for (copy, why) in copies.iter_mut().zip(problems).filter_map(|(copy, why)| Some((copy, why?))) {
+            match self.release {
+                ReleaseMode::AllowBase => {}
+                ReleaseMode::Skip => copy.instances = 0,
+                ReleaseMode::OwnDatabaseOnly => {
+                    let place = rebase_path(&PathId::from(&copy.id), self.path, &PathId::root());
+                    wrong.push(CopyError { app: place.map_or_else(|| copy.id.clone(), |path| path.as_app()), why });
                 }
-                Shared::FixedAddress(app) => (
-                    format!("'{app}'"),
-                    "Refer to that app by its name or as `${service.NAME}` instead of by a fixed address, ".to_owned(),
-                ),
-                Shared::External => ("the database of the base".to_owned(), String::new()),
-            };
-        let skip = if fix.is_empty() { "Leave" } else { "leave" };
-        Some(format!(
-            "its release command could migrate {what}, which the preview would share with '{}'. {fix}{skip} the command \
-             out with `--skip-release`, or accept this with `--allow-base-migration`",
-            self.base
-        ))
+            }
+        }
+        if wrong.is_empty() { Ok(()) } else { Err(wrong) }
     }
 
     /// Gives the copy its own service names and removes its load balancer routes.

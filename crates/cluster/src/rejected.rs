@@ -269,7 +269,7 @@ pub enum Rejected {
         "App '{app}' has a canary, but the cluster has no gateway to judge it: start `ekiden gateway`, or remove `update.canary`"
     )]
     CanaryWithoutGateway { app: AppId },
-    /// A release command cannot run, or has not succeeded.
+    /// A release command or a preview's job cannot run, or a release command has not succeeded.
     #[error("App '{app}' cannot be deployed: {why}")]
     ReleaseCommand {
         app: AppId,

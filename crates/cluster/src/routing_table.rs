@@ -157,6 +157,12 @@ pub fn affected_apps(old: &State, new: &State) -> BTreeSet<AppId> {
     if is_global || old.run_policies.diff(&new.run_policies).next().is_some() {
         return apps.into_iter().chain(new.apps.keys()).cloned().collect();
     }
+    // Previews inherit the guards of their bases' routes.
+    if !new.environments.is_empty() && apps.iter().any(|id| old.routes.declared_by(id) != new.routes.declared_by(id)) {
+        let previews = new.environments().filter(|environment| environment.base.is_some());
+        let copies = previews.flat_map(|preview| new.apps_in(&preview.path)).map(|app| &app.id);
+        apps.extend(copies.filter(|id| !new.routes.declared_by(id).is_empty()));
+    }
     apps.extend(changes(&old.instances, &new.instances).filter_map(|(_, was, is)| Some(&is.or(was)?.app)));
     // A waking app's entry names the problems of its dependencies.
     apps.extend(&new.lookups.waking);

@@ -11,6 +11,7 @@ pub(crate) mod environments;
 pub(crate) mod external_volumes;
 pub mod format_version;
 mod image_pulls;
+mod inherited_guards;
 pub(crate) mod instance_index;
 pub mod layers;
 mod lookups;

@@ -5,5 +5,6 @@ pub(crate) mod provenance;
 pub(crate) mod remote;
 pub(crate) mod session;
 pub(crate) mod sse;
+pub(crate) mod stdio;
 pub(crate) mod stream;
 pub(crate) mod token_store;

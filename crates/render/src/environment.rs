@@ -2,6 +2,7 @@
 
 use super::summary::image;
 use super::task::host;
+use cluster::copies::shared_data::Preview;
 use cluster::scheduling::status;
 use cluster::{App, ClusterTime, Environment, State, Timestamp};
 use model::catalog;
@@ -26,7 +27,21 @@ pub fn environment(state: &State, it: &Environment, now: (Timestamp, ClusterTime
             .filter(|_| !state.is_asleep(it))
             .map(|due| time::print(now.0.plus_ms(due.since_ms(now.1)))),
         apps: state.apps_in(&it.path).filter(|it| !it.removing).map(|it| app(state, it, now.1)).collect(),
+        shared: shared(state, it),
+        allow_base_migration: it.allows_base_migration,
     }
+}
+
+fn shared(state: &State, environment: &Environment) -> Vec<v3::SharedResource> {
+    let Some(base) = &environment.base else { return Vec::new() };
+    let preview = Preview::with_changes(state, base, &environment.path, &[]);
+    let mut all: Vec<_> =
+        preview.shared_apps().map(|(id, has_data)| (if has_data { "data" } else { "app" }, id.as_str())).collect();
+    all.sort_by_key(|(kind, _)| *kind != "data");
+    all.extend(preview.shared_addresses().into_iter().map(|name| ("address", name)));
+    all.extend(preview.shared_volumes().into_iter().map(|name| ("volume", name)));
+    all.extend(preview.shared_secrets().into_iter().map(|path| ("secret", path.as_str())));
+    all.into_iter().map(|(kind, name)| v3::SharedResource { kind: kind.to_owned(), name: name.to_owned() }).collect()
 }
 
 fn app(state: &State, it: &App, now: ClusterTime) -> v3::EnvironmentApp {

@@ -62,7 +62,7 @@ pub use diagnostics::{Diagnosis, FailedHealthCheck, FailureDiagnostics, LogLine}
 pub use directory::{
     AppliedDirectory, AppliedDirectoryList, ApplyPlan, Drift, DriftChange, DroppedObject, PlannedObject,
 };
-pub use environment::{CopyRequest, Environment, EnvironmentApp, EnvironmentList, EnvironmentRequest};
+pub use environment::{CopyRequest, Environment, EnvironmentApp, EnvironmentList, EnvironmentRequest, SharedResource};
 pub use event::{ClusterEvent, StreamUpdate};
 pub use exec::{ExecResult, TerminalSize};
 pub use explain::{ClosestNode, Explanation, NodeExplanation, StatusExplanation, Suggestion};

@@ -30,6 +30,7 @@ mod missing_data;
 mod monotonicity;
 mod pause;
 mod preconditions;
+mod previews;
 mod progress;
 mod pruning;
 mod residents;
@@ -327,6 +328,7 @@ impl Checks {
             Box::<migrations::Migrations>::default(),
             Box::<triggers::Triggers>::default(),
             Box::<hostnames::Hostnames>::default(),
+            Box::<previews::Previews>::default(),
         ];
         Self { checks, violation: None }
     }

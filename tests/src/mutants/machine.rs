@@ -7,7 +7,7 @@ use super::edits::{
 };
 use super::{BROKEN_SERVER, MEMBER, Mutant, PLANTED, volumes};
 use crate::sim::EPOCH;
-use crate::sim::stack::YEARLY;
+use crate::sim::stack::{RESTRICTED, YEARLY};
 use cluster::{Applied, ClusterTime, Command, Entry, Expect, Principal, Rejected, State, Step, Timestamp};
 
 /// Calls `State::apply`, altered by the injected bug if there is one.
@@ -105,6 +105,23 @@ pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
         Some(Mutant::SharesHostnames) if matches!(entry.command, Command::PutEnvironment { .. }) => {
             let result = state.apply(entry);
             *state = super::edits::with_shared_hostnames(state);
+            result
+        }
+        Some(Mutant::AllowsBaseMigrations) => {
+            if let Command::PutEnvironment { path, options, .. } = &mut entry.command
+                && path.as_str() == RESTRICTED
+            {
+                options.allows_base_migration = Some(true);
+            }
+            state.apply(entry)
+        }
+        Some(Mutant::ForgetsBaseGuards) => {
+            let result = state.apply(entry);
+            let has_base =
+                state.environments().any(|preview| preview.path.as_str() == RESTRICTED && preview.base.is_some());
+            if has_base && state.apps().any(|app| app.id.as_str() == "/shop/wiki") {
+                *state = edit(state, |json| json["environments"][RESTRICTED]["base"] = serde_json::Value::Null);
+            }
             result
         }
         Some(Mutant::TakesSpareVolume) => volumes::prefer_spare_volumes(state, entry),

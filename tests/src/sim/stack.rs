@@ -4,6 +4,7 @@
 
 use super::rng::Rng;
 use cluster::copies::{CopyOptions, ReleaseMode, copies};
+use cluster::state::format_version::PREVIEW_JOBS;
 use cluster::{
     AppId, AppSpec, Ciphertext, Command, DeployCommand, DeploymentOptions, EnvironmentOptions, Expect, Network, PathId,
     Scaling, State, testing,
@@ -19,6 +20,9 @@ pub const WEB: &str = "/shop/web";
 
 /// The job that runs on a schedule.
 pub const YEARLY: &str = "/shop/yearly";
+
+/// The preview that never gets permission to change its base's data.
+pub const RESTRICTED: &str = "/previews/pr-2";
 
 const BASE: &str = "/shop";
 const PREVIEW: &str = "/previews/pr-1";
@@ -56,6 +60,7 @@ pub fn command(state: &State, rng: &mut Rng) -> Command {
         }
         (8, _) => set_secret(true),
         (9, _) => preview(state, rng, force),
+        (13 | 14, _) if state.format_version() >= PREVIEW_JOBS => restricted_preview(state, rng, force),
         (10, _) if rng.chance(300) => Command::RemoveApp { app: id, force },
         (11, Some(deployment)) => Command::Cancel { deployment },
         (12, Some(deployment)) => Command::RollBack { deployment },
@@ -74,6 +79,7 @@ fn project(rng: &mut Rng) -> Vec<AppSpec> {
         image.clone_into(&mut spec.run.image);
         spec.run.network = Network::Container { name: "shop".to_owned(), labels: BTreeMap::new() };
         spec.run.secrets = [("key".to_owned(), path(SECRET))].into();
+        spec.run.env = [("DATABASE_URL".to_owned(), "postgres://db/shop".to_owned())].into();
         if image.starts_with(&format!("web:{build}")) {
             spec.policy.add_labels([("EKIDEN_BUILD_SOURCE", WEB.to_owned())]);
         }
@@ -98,8 +104,34 @@ fn preview(state: &State, rng: &mut Rng, force: bool) -> Command {
     let name = AppId::parse(rng.pick::<&str>(&["web", "db"])).expect("a valid id");
     let requests = [(name, CopyOptions::default())].into();
     let apps = copies(state, &path(BASE), &path(PREVIEW), &requests, false, ReleaseMode::AllowBase).unwrap_or_default();
-    let options = EnvironmentOptions { base: Some(path(BASE)), ..EnvironmentOptions::default() };
+    let allows_base_migration = (state.format_version() >= PREVIEW_JOBS).then_some(true);
+    let options = EnvironmentOptions { base: Some(path(BASE)), allows_base_migration, ..EnvironmentOptions::default() };
     Command::PutEnvironment { path: path(PREVIEW), options, request: order(apps, force) }
+}
+
+/// Adds an app to [`RESTRICTED`] without the checks of the API, or guards a route of the base.
+fn restricted_preview(state: &State, rng: &mut Rng, force: bool) -> Command {
+    let wiki = |group: &str, host: &str| {
+        let mut spec = AppSpec { instances: 0, ..testing::app(&format!("{group}/wiki"), 1) };
+        spec.policy.add_labels([("EKIDEN_INGRESS_0_HOST", host)]);
+        spec
+    };
+    let exists = state.environment(&path(RESTRICTED)).is_some();
+    if exists && rng.chance(300) {
+        let mut guarded = wiki(BASE, "wiki.example");
+        guarded.policy.add_labels([("EKIDEN_INGRESS_0_ALLOW", "10.0.0.0/8")]);
+        return Command::Deploy { request: order(vec![guarded], force) };
+    }
+    let name = AppId::parse(rng.pick::<&str>(&["web", "seed", "yearly", "worker", "db"])).expect("a valid id");
+    let requests = [(name, CopyOptions::default())].into();
+    let mut apps =
+        copies(state, &path(BASE), &path(RESTRICTED), &requests, false, ReleaseMode::AllowBase).unwrap_or_default();
+    apps.push(wiki(RESTRICTED, "wiki.pr.example"));
+    if exists && rng.chance(500) {
+        return Command::Deploy { request: order(apps, force) };
+    }
+    let options = EnvironmentOptions { base: Some(path(BASE)), ..EnvironmentOptions::default() };
+    Command::PutEnvironment { path: path(RESTRICTED), options, request: order(apps, force) }
 }
 
 fn order(apps: Vec<AppSpec>, force: bool) -> Box<DeployCommand> {

@@ -167,3 +167,55 @@ fn run_and_exec_pass_output_through_or_fail() {
         assert!(String::from_utf8_lossy(&output.stderr).contains("the output pipe was closed"), "{name}");
     }
 }
+
+#[test]
+fn run_forwards_stdin_without_exec() {
+    if !have(&[Tool::Docker]) {
+        return;
+    }
+    let mut world = World::<1>::start();
+    world.agent("first", "node-1", "");
+    world.wait_for_nodes(1);
+    let cluster = world.servers[0].cluster;
+    cluster.deploy(&with_image(with(web(APP, 1), json!({ "cmd": null })), docker::image_with_shell()));
+    let start = |option: &str, script: &str| {
+        let mut child = Command::new(ekiden())
+            .args(["run", option, APP, "--", "sh", "-c", script])
+            .env("EKIDEN_URL", format!("http://{}", cluster.http))
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("start ekiden");
+        (child.stdin.take().expect("a pipe"), child)
+    };
+    let finish = |child: std::process::Child| {
+        let output = child.wait_with_output().expect("wait for ekiden");
+        (output.status.code(), output.stdout)
+    };
+
+    let long: Vec<u8> = (0..2_000_000_u32).map(|n| (n * 31 % 251) as u8).collect();
+    let ((mut stdin, child), sent) = (start("-T", "printf early; cat; exit 3"), long.clone());
+    std::thread::spawn(move || stdin.write_all(&sent));
+    let (code, output) = finish(child);
+    assert!(code == Some(3) && output == [b"early", &long[..]].concat(), "{code:?} with {} bytes", output.len());
+
+    let (_open, child) = start("-T", "printf done");
+    assert_eq!(finish(child), (Some(0), b"done".to_vec()));
+
+    // Ctrl-C reaches a command that has no handler for it.
+    let (mut stdin, mut child) = start("--tty", "test -t 0 && printf a && exec sleep 600");
+    std::io::Read::read_exact(child.stdout.as_mut().expect("a pipe"), &mut [0]).expect("read the output");
+    stdin.write_all(&[3]).expect("write the input");
+    assert_eq!(finish(child), (Some(130), b"^C".to_vec()));
+
+    // A command whose client disappears is killed, and sees no end of its input.
+    let (mut stdin, mut child) = start("-T", "cat");
+    stdin.write_all(b"a").expect("write the input");
+    std::io::Read::read_exact(child.stdout.as_mut().expect("a pipe"), &mut [0]).expect("read the output");
+    child.kill().expect("kill ekiden");
+    finish(child);
+    eventually("the command is killed", seconds(60), || {
+        let jobs = run_cli(&cluster, &["job", "list", "-o", "json"]).out;
+        if jobs.contains("\"exitCode\": 137") { Ok(()) } else { Err(jobs) }
+    });
+}

@@ -188,6 +188,7 @@ fn every_checker_has_an_injected_bug() {
         "migrations",
         "triggers",
         "hostnames",
+        "previews",
         "images",
         "canaries",
     ];

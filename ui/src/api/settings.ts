@@ -62,6 +62,14 @@ export const APP_LABELS = {
   jobAttempts: "EKIDEN_ATTEMPTS",
   /** An attempt fails if it takes longer than this. */
   jobTimeoutS: "EKIDEN_TIMEOUT",
+  /** Whether a job may run in a preview although it could change data that the preview shares with its base. */
+  jobAllowsBaseMigration: "EKIDEN_ALLOW_BASE_MIGRATION",
+  /** Whether a job's standard input stays open until a client attaches and closes it. Set by `ekiden run`. */
+  jobStdin: "EKIDEN_STDIN",
+  /** The initial number of columns of such a job's terminal. */
+  terminalWidth: "EKIDEN_TERMINAL_WIDTH",
+  /** The initial number of rows of such a job's terminal. */
+  terminalHeight: "EKIDEN_TERMINAL_HEIGHT",
   /** The release command, as a line for `/bin/sh -c`. */
   releaseLine: "EKIDEN_RELEASE_COMMAND",
   /** The release command, as a program and its arguments, quoted as in a shell but run without one. */

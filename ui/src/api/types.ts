@@ -3089,6 +3089,10 @@ export interface Environment {
   sleepsAt?: string;
   /** Its apps and pods, sorted by ID. */
   apps: EnvironmentApp[];
+  /** What it shares with its base. */
+  shared?: SharedResource[];
+  /** Whether its jobs and release commands may change the data that it shares. */
+  allowBaseMigration?: boolean;
 }
 
 /** An app in an environment, with its addresses. */
@@ -3109,6 +3113,14 @@ export interface EnvironmentApp {
   urls: string[];
 }
 
+/** Something that both an environment and its base use. */
+export interface SharedResource {
+  /** `data` for an app that stores data, `app` for any other, `address` for a variable with a database's address, `volume` or `secret`. */
+  kind: string;
+  /** Its path or name. */
+  name: string;
+}
+
 /** Body of `PUT /v3/environments/{id}`. Omitted fields of an existing environment are unchanged. */
 export interface EnvironmentRequest {
   /** The base group. Its apps are copied, or used in place if they are not copied. */
@@ -3127,9 +3139,9 @@ export interface EnvironmentRequest {
   full?: boolean;
   /** Supersede deployments that lock any of the apps, instead of failing with 409. */
   force?: boolean;
-  /** Run the copies' release commands even if they could migrate a database of the base; such a request is 422 otherwise. */
+  /** Run jobs and release commands even if they could change data of the base; they are rejected otherwise. It lasts until a request sets it to `false`, or copies apps without it. */
   allowBaseMigration?: boolean;
-  /** Copy the apps without their release commands. Takes precedence over `allowBaseMigration`. */
+  /** Copy the apps without their release commands, and suspend the jobs that could change data of the base. Takes precedence over `allowBaseMigration`. */
   skipRelease?: boolean;
   /** The apps to copy, by their IDs in the base, such as `pay/api`. Existing copies that are not listed are unchanged. */
   apps?: Record<string, CopyRequest>;
@@ -4353,6 +4365,8 @@ export interface Session {
   ofLogin?: boolean;
   /** The identity provider's display name. Absent if single sign-on is not configured. */
   provider?: string;
+  /** Whether all servers and agents can pass input to a job. Absent if the caller has no access. */
+  canAttach?: boolean;
 }
 
 /** Body of `POST /v3/session`. */

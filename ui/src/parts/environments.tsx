@@ -87,7 +87,7 @@ function ReleaseOptions({ choice, onChoice }: { choice: ReleaseChoice; onChoice:
   const option = (name: keyof ReleaseChoice, label: string) => (
     <p><label><input type="checkbox" checked={choice[name] === true} onChange={(event) => onChoice(event.currentTarget.checked ? { [name]: true } : {})} /> {label}</label></p>
   );
-  return <>{option("skipRelease", "Skip the release command")}{option("allowBaseMigration", "Allow the release command to run against the base's database")}</>;
+  return <>{option("skipRelease", "Skip the release command")}{option("allowBaseMigration", "Allow jobs and release commands to change the base's data")}</>;
 }
 
 /** Runs changed apps beside all others of a base. */

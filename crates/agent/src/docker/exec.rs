@@ -7,7 +7,7 @@ use crate::processes;
 use bollard::exec::{CreateExecOptions, ResizeExecOptions, StartExecOptions, StartExecResults};
 use model::protocol::{ExecQuery, FromExec, TerminalSize, ToExec, is_container_name};
 use std::time::Duration;
-use tokio::io::AsyncWriteExt as _;
+use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 const EXIT_CODE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A terminal type that all programs and the web UI support.
-const TERM: &str = "TERM=xterm-256color";
+pub(super) const TERM: &str = "TERM=xterm-256color";
 
 /// Ctrl-D, which signals end of input on a terminal.
 const END_OF_INPUT: u8 = 4;
@@ -71,17 +71,8 @@ impl Docker {
         let hear = async {
             while let Some(word) = said.recv().await {
                 match word {
-                    // The command may stop reading and keep running.
-                    ToExec::Input(bytes) => {
-                        let _ = input.write_all(&bytes).await;
-                        let _ = input.flush().await;
-                    }
-                    // Closing a terminal would kill the command and lose its remaining output.
-                    ToExec::InputEnds if tty => {
-                        let _ = input.write_all(&[END_OF_INPUT]).await;
-                        let _ = input.flush().await;
-                    }
-                    ToExec::InputEnds => drop(input.shutdown().await),
+                    ToExec::Input(bytes) => write_input(&mut input, &bytes).await,
+                    ToExec::InputEnds => end_input(&mut input, tty).await,
                     ToExec::Resize(size) => self.resize(&exec, size).await,
                 }
             }
@@ -121,5 +112,20 @@ impl Docker {
             }
             sleep(Duration::from_millis(10)).await;
         }
+    }
+}
+
+/// Ignores errors, because a command may stop reading and keep running.
+pub(super) async fn write_input(input: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) {
+    let _ = input.write_all(bytes).await;
+    let _ = input.flush().await;
+}
+
+pub(super) async fn end_input(input: &mut (impl AsyncWrite + Unpin), is_terminal: bool) {
+    // Closing a terminal would kill the command and lose its remaining output.
+    if is_terminal {
+        write_input(input, &[END_OF_INPUT]).await;
+    } else {
+        let _ = input.shutdown().await;
     }
 }

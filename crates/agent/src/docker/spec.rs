@@ -229,6 +229,7 @@ fn container(
     if run.network != Network::Host {
         map_ports(&mut body, assignment, spec);
     }
+    super::stdin::keep_open(&mut body, spec);
     for (key, value) in &run.parameters {
         check_parameter(key, value)?;
         set_parameter(&mut body, key, value);

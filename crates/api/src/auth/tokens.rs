@@ -50,7 +50,11 @@ pub(crate) async fn session(api: &Api, request: &Request) -> Result<Response, Er
     let state = api.local_state().await?;
     let needs_token = state.has_tokens() || api.config.first_token.is_some();
     let provider = api.config.login.as_ref().map(|it| it.name.clone());
-    ok(&v3::Session { provider, ..describe(&request.caller, needs_token) })
+    let session = describe(&request.caller, needs_token);
+    let can_attach = session.role.is_some()
+        && state.format_version() >= cluster::state::format_version::JOB_INPUT
+        && state.nodes().all(|node| node.is_lost() || node.description.attaches_to_jobs());
+    ok(&v3::Session { provider, can_attach, ..session })
 }
 
 /// `POST /v3/session`: stores a token in an `HttpOnly` cookie.
@@ -114,6 +118,7 @@ fn describe(caller: &ApiCaller, needs_token: bool) -> v3::Session {
         until: token.and_then(|it| it.until).map(time::print),
         is_oidc_session: caller.is_oidc_session(),
         provider: None,
+        can_attach: false,
     }
 }
 

@@ -10,7 +10,7 @@ use crate::transport::response::{ok, path_of, with_applied_warnings};
 use axum::body::Body;
 use axum::response::Response;
 use cluster::copies::copies;
-use cluster::state::format_version::GATEWAYS;
+use cluster::state::format_version::{GATEWAYS, PREVIEW_JOBS};
 use cluster::{AppSpec, Applied, Command, DeployCommand, DeploymentOptions, Expect, PathId, Rejected, State};
 use http::StatusCode;
 use wire::parse::{self, ChangeSize, EnvironmentRequest, Problems};
@@ -38,6 +38,7 @@ pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error>
     let EnvironmentRequest { mut options, force, .. } = requested;
     // Until every server supports isolation, all apps share one network anyway.
     options.network_of = options.network_of.filter(|_| has_isolation);
+    options.allows_base_migration = options.allows_base_migration.filter(|_| state.format_version() >= PREVIEW_JOBS);
     let apps = apps.into_iter().map(|it| (it, Expect::Any)).collect();
     let mut command = Box::new(DeployCommand {
         apps,
@@ -103,9 +104,10 @@ fn copy(api: &Api, state: &State, path: &PathId, requested: &EnvironmentRequest)
 /// Responds with the deployment, or with the environment if nothing is deployed.
 async fn change_response(api: &Api, request: &Request, path: PathId, applied: &Applied) -> Result<Response, Error> {
     let Some(deployment) = applied.deployment else { return environment_response(api, path).await };
-    let warnings = with_applied_warnings(Vec::new(), applied);
+    let state = api.state().await?;
+    let warnings = with_applied_warnings(preview_data::warning(&state, &path).into_iter().collect(), applied);
     let deployed = Deployed { deployment, apps: &[], warnings, is_repeated: false };
-    deploy_response(api, request, &*api.state().await?, &deployed)
+    deploy_response(api, request, &state, &deployed)
 }
 
 async fn environment_response(api: &Api, path: PathId) -> Result<Response, Error> {

@@ -51,8 +51,7 @@ fn render<'a>(
             if state.has_edge() { problems::of(state, app, are_edges_down) } else { state.route_problems(app, true) };
         list.problems.extend(messages.into_iter().map(|message| v3::RouteProblem { app: app.id.to_string(), message }));
         let mut endpoints = None;
-        for (source, route) in state.served_routes(&app.id) {
-            let route = &state.effective_route(app, route);
+        for &(source, ref route) in &state.effective_routes(app) {
             let http = if let Route::Http(it) = route { Some(it) } else { None };
             let (tls, secret) = match http.map(|it| &it.tls) {
                 None | Some(Tls::Off) => ("off", None),

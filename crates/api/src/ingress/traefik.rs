@@ -16,10 +16,9 @@ pub(super) fn configuration<'a>(state: &State, apps: impl Iterator<Item = &'a Ap
     let redirect = json!({ "redirectScheme": { "scheme": "https", "permanent": true } });
     let mut config = json!({ "http": { "middlewares": { REDIRECT: redirect } } });
     for app in apps {
-        for (source, route) in state.served_routes(&app.id) {
+        for &(source, ref route) in &state.effective_routes(app) {
             let name = route.name();
             let name = format!("{}-{:08x}", name.replace(|it: char| !it.is_ascii_alphanumeric(), "-"), fnv1a(&name));
-            let route = &state.effective_route(app, route);
             // Without servers, a route that Traefik would serve unprotected fails, and no other route takes its requests.
             let is_open = !route.is_guarded();
             let addresses = |port| addresses(state, app, port).filter(move |_| is_open);

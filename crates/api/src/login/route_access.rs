@@ -147,9 +147,11 @@ fn serving(state: &State, host: &str, path: &str) -> Option<(AppId, HttpRoute)> 
     let wildcard = host.find('.').map(|dot| format!("*{}", &host[dot..]));
     let ends = || [path.len()].into_iter().chain(path.rmatch_indices('/').map(|(slash, _)| slash.max(1)));
     let hosts = [Some(host), wildcard.as_deref()].into_iter().flatten();
-    let mut names = hosts.flat_map(|host| ends().map(move |end| format!("{host}{}", &path[..end])));
-    let (app, name) = names.find_map(|name| Some((state.route_winner(&name)?, name)))?;
-    match state.routes_of(app).into_iter().find(|it| it.name() == name)? {
+    let names: Vec<String> = hosts.flat_map(|host| ends().map(move |end| format!("{host}{}", &path[..end]))).collect();
+    let app = names.iter().find_map(|name| state.route_winner(name))?;
+    // A preview's app can inherit a route with a longer path than those that it declares.
+    let routes = state.routes_of(app);
+    match names.iter().find_map(|name| routes.iter().find(|route| route.name() == *name))?.clone() {
         Route::Http(route) => Some((app.id.clone(), route)),
         Route::Tcp(_) => None,
     }

@@ -65,13 +65,17 @@ pub(crate) async fn run(api: &Api, request: &Request) -> Result<Response, Error>
 
 /// Returns the instance that the request names, if exec is enabled on its node.
 pub(super) fn allowed_instance<'a>(state: &'a State, request: &Request) -> Result<&'a Instance, Error> {
-    let name = &request.params.name;
-    let id = name.parse::<InstanceId>().ok().or_else(|| render::parse_task_id(name).ok().map(|it| it.1));
-    let instance = id.and_then(|it| state.instance(it)).ok_or_else(|| Error::no_task(name))?;
+    let instance = named_instance(state, request)?;
     if state.node(&instance.node).is_none_or(|node| !state.node_defaults().allow_exec_on(&node.description)) {
         return Err(Error::NoExec { node: instance.node.clone() });
     }
     Ok(instance)
+}
+
+pub(super) fn named_instance<'a>(state: &'a State, request: &Request) -> Result<&'a Instance, Error> {
+    let name = &request.params.name;
+    let id = name.parse::<InstanceId>().ok().or_else(|| render::parse_task_id(name).ok().map(|it| it.1));
+    id.and_then(|it| state.instance(it)).map(AsRef::as_ref).ok_or_else(|| Error::no_task(name))
 }
 
 /// Records a session in the log as `record`, starts it, and relays it over the request's WebSocket.

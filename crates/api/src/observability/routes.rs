@@ -16,6 +16,7 @@ pub(crate) const ROUTES: &[Route] = &[
     HAPPENINGS.at("GET", "/v3/events"),
     STREAM.at("GET", "/v3/stream"),
     INSTANCE_EXEC.at("GET", "/v3/instances/{instance}/exec"),
+    INSTANCE_ATTACH.at("GET", "/v3/instances/{instance}/attach"),
     INSTANCE_PORT_FORWARD.at("GET", "/v3/instances/{instance}/port-forward"),
     INSTANCE_DOWNLOAD.at("GET", "/v3/instances/{instance}/download"),
     INSTANCE_UPLOAD.at("GET", "/v3/instances/{instance}/upload"),
@@ -142,6 +143,20 @@ const INSTANCE_EXEC: Action = Action {
                 text("as", "Alternative to the `Ekiden-User` header for clients that cannot set headers."),
             ])
             .empty_response(101, "The session starts. docs/how-to/monitoring.md describes its messages.")
+            .errors(&[403, 404, 409, 422, 426])
+    },
+};
+
+const INSTANCE_ATTACH: Action = Action {
+    endpoint: Endpoint::InstanceAttach,
+    access: Access::InScope(Role::Deployer),
+    handler: |api, request| Box::pin(tunnels::attach(api, request)),
+    describe: || {
+        endpoint_spec("Passes input to a job that has the label `EKIDEN_STDIN`, with the messages of an exec session")
+            .empty_response(
+                101,
+                "The session starts. Exit code 0 means that the input has arrived or the job has exited.",
+            )
             .errors(&[403, 404, 409, 422, 426])
     },
 };

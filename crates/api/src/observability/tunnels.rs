@@ -1,4 +1,4 @@
-//! Forwarded ports and file copies. They are authorized, recorded and relayed as [`super::exec`] sessions are.
+//! Forwarded ports, file copies and the input of jobs. They are recorded and relayed as [`super::exec`] sessions are.
 
 use super::exec::{self, Session};
 use crate::context::Api;
@@ -49,6 +49,19 @@ pub(crate) async fn upload(api: &Api, request: &Request) -> Result<Response, Err
     open(api, request, &state, instance, target).await
 }
 
+/// `GET /v3/instances/{instance}/attach`
+pub(crate) async fn attach(api: &Api, request: &Request) -> Result<Response, Error> {
+    let state = api.state().await?;
+    let instance = exec::named_instance(&state, request)?;
+    let spec = state.spec_of(instance).filter(|spec| spec.policy.is_job() && spec.policy.settings.job_stdin());
+    let spec = spec.ok_or_else(|| Error::NoTunnel(format!("{} is not a job that waits for input", instance.app)))?;
+    let node = &instance.node;
+    if !state.node(node).is_some_and(|node| node.description.attaches_to_jobs()) {
+        return Err(Error::NoTunnel(format!("the agent on {node} is too old to pass input to a job; upgrade it")));
+    }
+    open(api, request, &state, instance, TunnelTarget::Stdin { is_terminal: spec.run.tty }).await
+}
+
 fn path(request: &Request) -> Result<String, Error> {
     let is_valid = |path: &&str| path.starts_with('/') && path.len() < PATH_BYTES_MAX && !path.contains('\0');
     let path = request.query.first("path").filter(is_valid).map(str::to_owned);
@@ -76,6 +89,7 @@ async fn open(
     }
     let record = match &target {
         TunnelTarget::Port { port, .. } => format!("ekiden port-forward {} {port}", instance.app),
+        TunnelTarget::Stdin { .. } => model::protocol::ATTACH_COMMAND.to_owned(),
         TunnelTarget::Download { path } => format!("ekiden cp from {}", shell_quote(path)),
         TunnelTarget::Upload { path, .. } => format!("ekiden cp to {}", shell_quote(path)),
     };

@@ -182,7 +182,8 @@ impl Applier<'_> {
 
     /// Returns the new or updated environment. An expired one starts afresh.
     fn environment(&self, path: &PathId, options: EnvironmentOptions) -> Environment {
-        let EnvironmentOptions { base, network_of, link, for_ms, sleep_after_ms, suspended: _ } = options;
+        let EnvironmentOptions { base, network_of, link, for_ms, sleep_after_ms, suspended: _, allows_base_migration } =
+            options;
         let (now, link) = (self.now(), super::locks::truncate_text(link));
         let before = self.state.environment(path).filter(|it| it.is_live(now));
         let (until, notice) = match for_ms {
@@ -192,15 +193,29 @@ impl Applier<'_> {
         let rest = before.map(|it| it.rest.clone()).unwrap_or_default();
         let after_ms = sleep_after_ms.map_or(rest.after_ms, |it| Some(it).filter(|it| *it > 0));
         let rest = Suspension { after_ms, ..rest }.postpone(now);
+        let allows_base_migration =
+            allows_base_migration.unwrap_or_else(|| before.is_some_and(|before| before.allows_base_migration));
         if let Some(before) = before {
             let link = if link.is_empty() { before.link.clone() } else { link };
-            return Environment { link, until, notice, rest, ..Environment::clone(before) };
+            return Environment { link, until, notice, rest, allows_base_migration, ..Environment::clone(before) };
         }
         let base = base.or_else(|| self.state.environment(path)?.base.clone());
         let network_of = network_of.or_else(|| self.state.environment(path)?.network_of.clone());
         let owner = self.principal.display_name().to_owned();
         let (path, since, copied_data) = (path.clone(), self.time(), BTreeSet::new());
-        Environment { path, base, network_of, owner, link, since, until, notice, rest, copied_data }
+        Environment {
+            path,
+            base,
+            network_of,
+            owner,
+            link,
+            since,
+            until,
+            notice,
+            rest,
+            copied_data,
+            allows_base_migration,
+        }
     }
 
     /// Returns the expiry time for a TTL, and the time of the expiry notice.

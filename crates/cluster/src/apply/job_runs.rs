@@ -1,5 +1,6 @@
 //! Commands that start and finish job runs, and the apps that wait for them.
 
+mod base_data;
 pub(crate) mod gates;
 pub(crate) mod job_plan;
 pub(crate) mod jobs;

@@ -2,13 +2,13 @@
 
 use crate::state::State;
 use model::catalog::{dns_label, fnv1a};
-use model::gateway::{HttpRoute, Route};
+use model::gateway::{HttpRoute, Route, Tls};
 use model::settings::RouteSettings;
 use model::{AppId, AppSpec, PathId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Everything that a host routes to: each path with its app and port, shortest path first.
-type Layout<'a> = BTreeSet<(usize, &'a str, &'a AppId, usize)>;
+/// Everything that a host routes to: each path with its app, port and the number of its options, shortest path first.
+type Layout<'a> = BTreeSet<(usize, &'a str, &'a AppId, (usize, usize))>;
 
 /// Maps the hosts of a base to those of one preview.
 #[derive(Debug, Default)]
@@ -29,12 +29,23 @@ impl<'a> PreviewHosts<'a> {
     ) -> Self {
         let Some(domain) = &state.settings.preview_domain else { return Self::default() };
         let (mut order, mut layouts) = (Vec::new(), BTreeMap::<&str, Layout<'_>>::new());
+        let mut distinct = Vec::new();
         for spec in originals {
             for route in http_routes(state, &spec.id) {
                 if !layouts.contains_key(route.host.as_str()) {
                     order.push(route.host.as_str());
                 }
-                layouts.entry(&route.host).or_default().insert((route.path.len(), &route.path, &spec.id, route.port));
+                let options = (&route.options, route.tls == Tls::Passthrough);
+                let number = distinct.iter().position(|other| *other == options).unwrap_or_else(|| {
+                    distinct.push(options);
+                    distinct.len() - 1
+                });
+                layouts.entry(&route.host).or_default().insert((
+                    route.path.len(),
+                    &route.path,
+                    &spec.id,
+                    (route.port, number),
+                ));
             }
         }
         let name = preview.segments().next_back().unwrap_or_default();

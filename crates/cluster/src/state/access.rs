@@ -130,7 +130,11 @@ impl State {
         // Taking a snapshot is logged like a command in the container. The API admits only operators to real commands.
         let is_snapshot =
             matches!(command, Command::RecordExec { command, .. } if command.starts_with(SNAPSHOT_COMMAND));
-        let role = if is_snapshot && self.format_version() >= PROJECT_PREVIEWS {
+        let is_input =
+            matches!(command, Command::RecordExec { command, .. } if command == model::protocol::ATTACH_COMMAND);
+        let role = if (is_snapshot && self.format_version() >= PROJECT_PREVIEWS)
+            || (is_input && self.format_version() >= super::format_version::JOB_INPUT)
+        {
             Role::Deployer
         } else {
             command.required_role()

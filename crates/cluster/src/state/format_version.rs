@@ -140,6 +140,15 @@ pub(crate) const AUTOSCALING: u32 = 11;
 /// An environment records the data that it has copied, and every change keeps its apps away from the originals.
 pub(crate) const COPIED_DATA: u32 = 12;
 
+/// A preview runs no job that could change its base's data, unless a user has allowed that.
+pub const PREVIEW_JOBS: u32 = 13;
+
+/// A preview's routes have the current guards of its base.
+pub const INHERITED_GUARDS: u32 = 13;
+
+/// A client can attach to the standard input of a job.
+pub const JOB_INPUT: u32 = 13;
+
 /// Data snapshots are stored under their plain names.
 pub(crate) const NESTED_SNAPSHOTS: u32 = 12;
 
@@ -225,6 +234,7 @@ impl Command {
             Self::ReportUnassigned { unassigned, .. } if unassigned.iter().any(|it| it.footprint.is_some()) => {
                 FOOTPRINTS
             }
+            Self::PutEnvironment { options, .. } if options.allows_base_migration.is_some() => PREVIEW_JOBS,
             Self::SetMaintenance { .. } => ROUTE_OPTIONS,
             Self::SetNodeDefaults { .. } => NODE_DEFAULTS,
             Self::Autoscale { .. } => AUTOSCALING,

@@ -8,16 +8,23 @@ use model::{App, AppId, HostPortSpec, Network, PathId, Secret};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl State {
-    /// Returns one of an app's routes with maintenance mode and the protection of previews.
-    pub fn effective_route(&self, app: &App, declared: &Route) -> Route {
-        let mut route = declared.clone();
+    /// Returns the routes that an app serves, with maintenance mode and the protection of previews.
+    pub fn effective_routes(&self, app: &App) -> Vec<(RouteSource, Route)> {
+        let mut routes: Vec<_> = self.served_routes(&app.id).map(|(source, route)| (source, route.clone())).collect();
+        if !routes.is_empty()
+            && let Some(environment) = self.environment_of(&PathId::from(&app.id))
+        {
+            self.inherit_guards(&environment.path, &app.id, &mut routes);
+            for (_, route) in &mut routes {
+                self.node_defaults.previews.apply(route);
+            }
+        }
         if let Some(maintenance) = &app.maintenance {
-            route.set_maintenance(maintenance);
+            for (_, route) in &mut routes {
+                route.set_maintenance(maintenance);
+            }
         }
-        if self.environment_of(&PathId::from(&app.id)).is_some() {
-            self.node_defaults.previews.apply(&mut route);
-        }
-        route
+        routes
     }
 
     /// Returns the secrets that list the users of basic authentication, which edges need.
@@ -96,16 +103,20 @@ impl State {
     /// Returns the first problem of each kind with the options of an app's routes. `has_marathon_lb` includes the
     /// routes of marathon-lb's labels.
     pub(super) fn option_problems(&self, app: &App, has_marathon_lb: bool) -> Vec<String> {
-        let served =
-            self.served_routes(&app.id).filter(|(source, _)| has_marathon_lb || *source == RouteSource::Ingress);
-        let routes: Vec<Route> = served.map(|(_, route)| self.effective_route(app, route)).collect();
+        let served = self
+            .effective_routes(app)
+            .into_iter()
+            .filter(|(source, _)| has_marathon_lb || *source == RouteSource::Ingress);
+        let routes: Vec<Route> = served.map(|(_, route)| route).collect();
         let with_options = || routes.iter().filter_map(|route| Some((route, route.options()?)));
         let closed = with_options().find(|(_, options)| options.allow.as_ref().is_some_and(Vec::is_empty));
         let closed = closed.map(|(route, _)| {
             let why = if self.node_defaults.previews.closes(route) {
                 "previews need authentication, which only HTTP routes can have"
+            } else if !route.is_terminated() && self.node_defaults.previews.allow.is_empty() {
+                "it cannot have the protection of its base's route"
             } else {
-                "its allow list has no address in common with that of previews"
+                "its allow list has no address in common with that of previews or of its base"
             };
             format!("route {} admits no client: {why}", route.name())
         });

@@ -174,7 +174,7 @@ impl State {
     /// Returns the routes that an app serves, as gateways get them: those of its desired definition that no other app
     /// wins, with what the cluster adds.
     pub fn routes_of(&self, app: &App) -> Vec<Route> {
-        self.served_routes(&app.id).map(|(_, route)| self.effective_route(app, route)).collect()
+        self.effective_routes(app).into_iter().map(|(_, route)| route).collect()
     }
 
     /// Returns the routes that an app serves as it declares them, each with its source.

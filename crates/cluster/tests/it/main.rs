@@ -13,6 +13,7 @@ mod job_runs;
 mod mounted_files;
 mod nodes;
 mod preview_data;
+mod preview_jobs;
 mod previews;
 mod recorded_logs;
 mod recovery;

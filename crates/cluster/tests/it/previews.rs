@@ -85,14 +85,15 @@ fn copies_get_their_own_hostnames_and_find_each_other() {
 #[test]
 fn release_command_runs_with_the_image_and_database_of_the_preview() {
     let mut cluster = usual_shop();
-    let apps = copy(&cluster, PREVIEW, &["web", "db"], ReleaseMode::default()).unwrap();
+    assert!(copy(&cluster, PREVIEW, &["web", "db"], ReleaseMode::default()).unwrap_err().contains("'/shop/cache'"));
+    let apps = copy(&cluster, PREVIEW, &["web", "db", "cache"], ReleaseMode::default()).unwrap();
     cluster.submit(put(PREVIEW, apps)).unwrap();
     cluster.settle();
     assert_eq!(images(&cluster, "/previews/pr-7/web-release"), ["shop:pr"]);
     assert_eq!(images(&cluster, "/previews/pr-7/web").len(), 0);
     assert_eq!(
         parameters(&cluster, "web-release"),
-        ["dns-alias=db:db-pr-7-previews", "dns-alias=web:web-pr-7-previews"]
+        ["dns-alias=cache:cache-pr-7-previews", "dns-alias=db:db-pr-7-previews", "dns-alias=web:web-pr-7-previews"]
     );
 }
 

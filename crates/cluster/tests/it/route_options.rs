@@ -123,6 +123,72 @@ fn preview_keeps_the_protection_of_its_original_and_no_other_host() {
 }
 
 #[test]
+fn preview_gains_each_guard_of_its_base_and_no_deploy_removes_it() {
+    let guards = [
+        ("1_AUTH_BASIC_SECRET", "pay/users"),
+        ("1_AUTH_OIDC", "true"),
+        ("1_AUTH_FORWARD_URL", "https://auth.example/"),
+        ("1_ALLOW", "10.0.0.0/8"),
+    ];
+    for guard in guards {
+        for (host, prefix) in [("wiki.example", "/"), ("pay.example", "/admin")] {
+            let mut cluster = cluster();
+            set_secret(&mut cluster, "/pay/users");
+            put(&mut cluster, routed(WEB, &[HOST])).unwrap();
+            preview(&mut cluster);
+            let (before, mut table) = (cluster.state.clone(), routing_table::derive(&cluster.state));
+            put(&mut cluster, routed(WEB, &[HOST, ("1_HOST", host), ("1_PATH", prefix), guard])).unwrap();
+            let expected = cluster.state.routes_of(cluster.app(WEB))[1].options().cloned();
+            assert!(expected.is_some(), "{guard:?}");
+            let check = |routes: &[Route]| {
+                assert!(routes.iter().any(|route| route.name().ends_with(prefix)), "{routes:?}");
+                for route in routes {
+                    assert_eq!(
+                        route.options(),
+                        expected.as_ref().filter(|_| route.name().ends_with(prefix)),
+                        "{route:?}"
+                    );
+                }
+            };
+            routing_table::update(&mut table, &before, &cluster.state);
+            check(&table.services[&id("/pr-1/web")].routes);
+            preview(&mut cluster);
+            check(&cluster.state.routes_of(cluster.app("/pr-1/web")));
+            put(&mut cluster, routed("/pr-1/web", &[("0_HOST", "open.example")])).unwrap();
+            check(&cluster.state.routes_of(cluster.app("/pr-1/web")));
+        }
+    }
+}
+
+#[test]
+fn hosts_with_different_guards_stay_apart_in_a_preview() {
+    let mut cluster = cluster();
+    set_secret(&mut cluster, "/pay/users");
+    put(&mut cluster, routed(WEB, &[HOST, BASIC, ("1_HOST", "office.example"), ("1_ALLOW", "::1")])).unwrap();
+    preview(&mut cluster);
+    let all = |app| {
+        cluster.state.routes_of(cluster.app(app)).iter().map(|route| route.options().cloned()).collect::<Vec<_>>()
+    };
+    assert_eq!(all("/pr-1/web"), all(WEB));
+}
+
+#[test]
+fn preview_cannot_loosen_a_guard() {
+    let mut cluster = cluster();
+    set_secret(&mut cluster, "/pay/users");
+    put(&mut cluster, routed(WEB, &[HOST, BASIC, ("0_ALLOW", "10.1.0.0/16")])).unwrap();
+    preview(&mut cluster);
+    let host = ("0_HOST", "open.example");
+    put(&mut cluster, routed("/pr-1/web", &[host, BASIC, ("0_AUTH_EXCEPT", "/admin"), ("0_ALLOW", "10.0.0.0/8")]))
+        .unwrap();
+    assert_eq!(options(&cluster, "/pr-1/web"), options(&cluster, WEB));
+    for labels in [&[("0_TCP", "2222")][..], &[host, ("0_TLS", "passthrough")]] {
+        put(&mut cluster, routed("/pr-1/web", labels)).unwrap();
+        assert_eq!(options(&cluster, "/pr-1/web").allow, Some(Vec::new()));
+    }
+}
+
+#[test]
 fn cluster_setting_protects_existing_previews_at_once() {
     let mut cluster = cluster();
     put(&mut cluster, routed(WEB, &[HOST])).unwrap();

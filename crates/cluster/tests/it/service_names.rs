@@ -169,7 +169,7 @@ fn release_guard_covers_databases_that_are_called_by_name() {
     for address in ["db", "postgres://app@main_db:5432/app", "db.shop.ekiden.internal"] {
         let mut cluster = shop(address);
         let why = preview(&mut cluster, &["web", "search"], ReleaseMode::default()).unwrap_err();
-        assert!(why.contains("could migrate '/shop/db'"), "{address}: {why}");
+        assert!(why.contains("could change '/shop/db'"), "{address}: {why}");
         assert_eq!(preview(&mut cluster, &["web", "search", "db"], ReleaseMode::default()), Ok(()), "{address}");
     }
 }

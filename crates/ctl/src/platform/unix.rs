@@ -146,6 +146,16 @@ pub(crate) fn terminal_size() -> Option<TerminalSize> {
     Some(TerminalSize { width: size.ws_col, height: size.ws_row })
 }
 
+/// Returns whether stdin is a terminal that another job has, so that reading it would stop this process.
+pub(crate) fn is_in_background() -> bool {
+    rustix::termios::tcgetpgrp(io::stdin()).is_ok_and(|group| group != rustix::process::getpgrp())
+}
+
+/// Returns whether stdin is known to have data, without reading any.
+pub(crate) fn has_unread_input() -> bool {
+    rustix::io::ioctl_fionread(io::stdin()).is_ok_and(|n_bytes| n_bytes > 0)
+}
+
 /// Watches for terminal resizes.
 pub(crate) struct ResizeWatcher(Option<Signal>);
 

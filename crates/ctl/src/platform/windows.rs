@@ -188,3 +188,13 @@ impl ResizeWatcher {
         }
     }
 }
+
+/// Windows has no job control.
+pub(crate) const fn is_in_background() -> bool {
+    false
+}
+
+/// Returns whether stdin is known to have data, which it never is without reading.
+pub(crate) const fn has_unread_input() -> bool {
+    false
+}

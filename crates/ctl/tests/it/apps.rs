@@ -10,6 +10,7 @@ pub(crate) mod pod;
 pub(crate) mod policies;
 pub(crate) mod queue;
 pub(crate) mod routes;
+mod run;
 pub(crate) mod secrets;
 pub(crate) mod services;
 mod task;

@@ -102,12 +102,7 @@ const COMMANDS: &[(&str, &str)] = &[
 ];
 
 /// Commands, their unknown options, and what to do instead.
-const OPTIONS: [(&str, &[&str], &str); 4] = [
-    (
-        "run",
-        &["--tty", "-t", "--interactive", "-i"],
-        "`ekiden run` has no terminal; `ekiden exec APP -- COMMAND` runs an interactive command in a running instance",
-    ),
+const OPTIONS: [(&str, &[&str], &str); 3] = [
     ("run", &["--rm", "--app", "-a"], "write `ekiden run APP -- COMMAND`; its container is removed afterwards"),
     ("logs", &["--app", "-a"], "write `ekiden logs APP`, or `ekiden logs` in the project's directory"),
     ("deploy", &["--file", "-f"], "write `ekiden deploy FILE`"),
@@ -212,7 +207,7 @@ mod tests {
             ("-o json domains:add www.example.com", "ingress: www.example.com"),
             ("pg:backups:capture", "ekiden data snapshot"),
             ("up -d", "ekiden deploy --wait"),
-            ("run -it web -- sh", "ekiden exec APP"),
+            ("run --rm web -- sh", "removed afterwards"),
             ("run python manage.py migrate", "`--` before the command"),
             ("node up", "unrecognized subcommand"),
             ("deplyo", "'deploy'"),

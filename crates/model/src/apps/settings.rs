@@ -142,6 +142,14 @@ declare! {
             key: "job.timeout", label: "EKIDEN_TIMEOUT",
             kind: Kind::Seconds { min: 1, max: SECONDS_MAX }, default: "86400"
         },
+        /// Whether a job may run in a preview although it could change data that the preview shares with its base.
+        job_allows_base_migration: bool { label: "EKIDEN_ALLOW_BASE_MIGRATION", kind: Kind::Flag, default: "false" },
+        /// Whether a job's standard input stays open until a client attaches and closes it. Set by `ekiden run`.
+        job_stdin: bool { label: "EKIDEN_STDIN", kind: Kind::Flag, default: "false", requires: 13 },
+        /// The initial number of columns of such a job's terminal.
+        terminal_width: u32 { label: "EKIDEN_TERMINAL_WIDTH", kind: Kind::Count { min: 1, max: 65_535 }, default: "80" },
+        /// The initial number of rows of such a job's terminal.
+        terminal_height: u32 { label: "EKIDEN_TERMINAL_HEIGHT", kind: Kind::Count { min: 1, max: 65_535 }, default: "24" },
 
         /// The release command, as a line for `/bin/sh -c`.
         release_line: String { label: "EKIDEN_RELEASE_COMMAND", kind: Kind::Command },

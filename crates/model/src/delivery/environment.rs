@@ -45,6 +45,9 @@ pub struct Environment {
     /// The apps of its bases whose data it has or had its own copy of. Its apps may not reach them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub copied_data: BTreeSet<AppId>,
+    /// Whether its jobs and release commands may change the data that it shares with its bases.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub allows_base_migration: bool,
 }
 
 /// An environment's suspension settings and state.
@@ -79,6 +82,9 @@ pub struct EnvironmentOptions {
     /// Suspends or resumes it.
     #[serde(rename = "asleep", default, skip_serializing_if = "Option::is_none")]
     pub suspended: Option<bool>,
+    /// Sets [`Environment::allows_base_migration`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub allows_base_migration: Option<bool>,
 }
 
 impl Suspension {
@@ -132,7 +138,7 @@ pub struct CopyOptions {
     pub data: Option<SnapshotName>,
 }
 
-/// What a preview does with the release commands of the apps that it copies.
+/// What a preview does with the jobs and release commands that it copies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ReleaseMode {
     /// Run them, but reject a copy whose command could migrate a database of the base.
@@ -140,6 +146,6 @@ pub enum ReleaseMode {
     OwnDatabaseOnly,
     /// Run them, even against a database of the base.
     AllowBase,
-    /// Skip them.
+    /// Skip release commands, and suspend the jobs that could change data of the base.
     Skip,
 }

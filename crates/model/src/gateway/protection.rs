@@ -83,7 +83,8 @@ impl Route {
         }
     }
 
-    fn set_options(&mut self, options: RouteOptions) {
+    /// Replaces its options.
+    pub fn set_options(&mut self, options: RouteOptions) {
         match self {
             Self::Http(it) => it.options = options.shared(),
             Self::Tcp(it) => it.options = options.shared(),

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 pub const PROTOCOL_REVISION_KEY: &str = "protocol";
 
 /// Counts the compatible additions to the agent protocol. Revision 2 adds [`crate::protocol::ToAgent::Pull`], and
-/// revision 3 the queries that copy and measure volumes.
-pub const PROTOCOL_REVISION: u32 = 3;
+/// revision 3 the queries that copy and measure volumes. Revision 4 attaches to a job's input.
+pub const PROTOCOL_REVISION: u32 = 4;
 
 /// How long a failure still describes the app after its retry was due. The planner retries at once if it still needs
 /// the node.
@@ -107,6 +107,11 @@ impl NodeDescription {
     /// Returns whether its agent can forward ports and copy files.
     pub fn opens_tunnels(&self) -> bool {
         self.protocol_revision() >= 3
+    }
+
+    /// Returns whether its agent can pass input to a job.
+    pub fn attaches_to_jobs(&self) -> bool {
+        self.protocol_revision() >= 4
     }
 
     /// Returns whether its agent can run the replicas of a service.

@@ -69,15 +69,26 @@ pub fn environment(body: &Map<String, Value>) -> Result<EnvironmentRequest, Prob
         problems
             .invalid("/asleep", "cannot be combined with 'apps' or 'full': changing an environment always resumes it");
     }
-    let mut is_set = |name| object.boolean(&mut problems, name).unwrap_or(false);
-    let release = match (is_set("allowBaseMigration"), is_set("skipRelease")) {
+    let allowed = object.boolean(&mut problems, "allowBaseMigration");
+    let release = match (allowed.unwrap_or(false), object.boolean(&mut problems, "skipRelease").unwrap_or(false)) {
         (_, true) => ReleaseMode::Skip,
         (true, false) => ReleaseMode::AllowBase,
         (false, false) => ReleaseMode::OwnDatabaseOnly,
     };
+    // New copies bring new code, which an earlier permission does not cover.
+    let allows_base_migration =
+        (allowed.is_some() || full || !apps.is_empty()).then_some(release == ReleaseMode::AllowBase);
     let requested = EnvironmentRequest {
         release,
-        options: EnvironmentOptions { base, network_of, link, for_ms, sleep_after_ms, suspended },
+        options: EnvironmentOptions {
+            base,
+            network_of,
+            link,
+            for_ms,
+            sleep_after_ms,
+            suspended,
+            allows_base_migration,
+        },
         apps,
         full,
         force: object.boolean(&mut problems, "force").unwrap_or(false),

@@ -47,6 +47,22 @@ pub struct Environment {
     pub sleeps_at: Option<String>,
     /// Its apps and pods, sorted by ID.
     pub apps: Vec<EnvironmentApp>,
+    /// What it shares with its base.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub shared: Vec<SharedResource>,
+    /// Whether its jobs and release commands may change the data that it shares.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub allow_base_migration: bool,
+}
+
+/// Something that both an environment and its base use.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct SharedResource {
+    /// `data` for an app that stores data, `app` for any other, `address` for a variable with a database's address,
+    /// `volume` or `secret`.
+    pub kind: String,
+    /// Its path or name.
+    pub name: String,
 }
 
 /// An app in an environment, with its addresses.
@@ -103,10 +119,12 @@ pub struct EnvironmentRequest {
     /// Supersede deployments that lock any of the apps, instead of failing with 409.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub force: Option<bool>,
-    /// Run the copies' release commands even if they could migrate a database of the base; such a request is 422 otherwise.
+    /// Run jobs and release commands even if they could change data of the base; they are rejected otherwise. It lasts
+    /// until a request sets it to `false`, or copies apps without it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allow_base_migration: Option<bool>,
-    /// Copy the apps without their release commands. Takes precedence over `allowBaseMigration`.
+    /// Copy the apps without their release commands, and suspend the jobs that could change data of the base.
+    /// Takes precedence over `allowBaseMigration`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub skip_release: Option<bool>,
     /// The apps to copy, by their IDs in the base, such as `pay/api`. Existing copies that are not listed are

@@ -28,6 +28,9 @@ pub struct Session {
     /// The identity provider's display name. Absent if single sign-on is not configured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provider: Option<String>,
+    /// Whether all servers and agents can pass input to a job. Absent if the caller has no access.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub can_attach: bool,
 }
 
 /// Body of `POST /v3/session`.

@@ -45,7 +45,7 @@ export function EnvironmentsPage() {
                   <tr key={it.path}>
                     <th scope="row" class="endpoints"><div><a class="nowrap" href={environmentHref(it.path)}>{it.path}</a></div>{it.apps.flatMap((app) => app.urls ?? []).slice(0, URLS_MAX).map((url) => <div key={url}><Url of={url} /></div>)}</th>
                     <td>{it.asleep ? <Chip tone="mute">{it.wakesOnRequest ? "sleeping" : "suspended"}</Chip> : <Words of={it} />}</td>
-                    <td>{it.base ?? "–"}</td>
+                    <td>{it.base ?? "–"}{it.shared && <details><summary>Shared with the base</summary><ul>{it.shared.map(({ kind, name }) => <li key={kind + name}>{name} <span class="muted">({kind})</span></li>)}</ul></details>}</td>
                     <td>{it.owner}</td>
                     <td>{ends(it)}</td>
                     <td><Link of={it} /></td>

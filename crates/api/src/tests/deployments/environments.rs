@@ -172,3 +172,29 @@ async fn reports_environment_errors_with_field_paths() {
     let detail = named["detail"].as_str().unwrap();
     assert!(detail.contains("'${service.wrker}'") && detail.contains("use '${service.api.host}'"), "{detail}");
 }
+
+#[tokio::test]
+async fn a_database_in_an_inherited_secret_needs_permission() {
+    let world = staging().await;
+    world.call("PUT /v3/secrets/staging/store", json!({ "value": "postgres://app:hush@main.example/app" })).await;
+    let job = |id: &str| {
+        json!({
+            "id": id, "container": { "docker": { "image": "a" } }, "labels": { "EKIDEN_SCHEDULE": "@daily" },
+            "env": { "STORE": { "secret": "store" } }, "secrets": { "store": { "source": "/staging/store" } },
+        })
+    };
+    assert_eq!(world.call("POST /v2/apps", job("/staging/clean")).await.status, 201);
+    let put = "PUT /v3/environments/pr";
+    let refused = world.call(put, json!({ "base": "/staging", "apps": { "clean": {} } })).await;
+    assert!(refused.text.contains("through 'STORE'") && !refused.text.contains("hush"), "{}", refused.text);
+    let allowed = json!({ "base": "/staging", "apps": { "clean": {}, "pay/api": {} }, "allowBaseMigration": true });
+    assert_eq!(world.call(put, allowed).await.status, 202);
+    world.fake.settle();
+
+    let shown = world.call(put, json!({ "ttl": "1h" })).await.json();
+    let shared =
+        json!([{ "kind": "app", "name": "/staging/pay/worker" }, { "kind": "secret", "name": "/staging/store" }]);
+    assert_eq!((&shown["shared"], &shown["allowBaseMigration"]), (&shared, &json!(true)));
+    world.call(put, json!({ "apps": { "pay/api": {} } })).await;
+    assert!(world.call("POST /v2/apps", job("/pr/other")).await.text.contains("through 'STORE'"));
+}

@@ -95,6 +95,7 @@ impl Applier<'_> {
         let scaled_while_blocked = self.scaled_while_blocked(&targets);
         self.plan_jobs(&mut targets)?;
         self.check_removed_databases(&targets)?;
+        self.check_base_data(&environments, &targets)?;
         self.check_paths(&targets)?;
         if !targets.is_adoption {
             self.check_backing_services(&targets)?;

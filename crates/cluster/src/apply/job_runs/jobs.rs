@@ -49,8 +49,8 @@ impl Applier<'_> {
         self.begin_run(id, RunCause::Deployed(deployment));
     }
 
-    /// Handles a scheduled time, skipping the run if the previous one is still in progress. Returns whether the time
-    /// was new.
+    /// Handles a scheduled time, skipping the run if the previous one is still in progress or if it could change
+    /// the data of a preview's base. Returns whether the time was new.
     pub(crate) fn tick(&mut self, id: &AppId, tick: Timestamp) -> bool {
         let clock = self.time();
         // Only the leader evaluates schedules, because other servers may have different calendar rules.
@@ -59,7 +59,8 @@ impl Applier<'_> {
             return false;
         };
         let skip_message = app.run().map(|it| StoredText::RunInProgress { busy: it.number }.render(self.state));
-        let is_busy = skip_message.is_some();
+        let skip_message = skip_message.or_else(|| self.base_data_skip_reason(app));
+        let is_skipped = skip_message.is_some();
         let version = app.current.version;
         let now = (clock, self.now());
         self.change_app(id, |app| {
@@ -72,7 +73,7 @@ impl Applier<'_> {
                 runs.open = under_way;
             }
         });
-        if is_busy {
+        if is_skipped {
             self.emit_last_run(id);
         } else {
             self.begin_run(id, RunCause::Scheduled(tick));

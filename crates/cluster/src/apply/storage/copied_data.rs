@@ -109,7 +109,7 @@ impl Applier<'_> {
     }
 
     /// Returns the definitions in a group after the change.
-    fn apps_after<'a>(&'a self, targets: &'a Targets, group: &'a PathId) -> Vec<&'a AppSpec> {
+    pub(crate) fn apps_after<'a>(&'a self, targets: &'a Targets, group: &'a PathId) -> Vec<&'a AppSpec> {
         let redefined = targets.apps.iter().filter(|target| !target.keeps_definition());
         let redefined: BTreeSet<&AppId> = redefined.map(Target::app).collect();
         let kept = self.state.apps_in(group).filter(|app| !app.removing && !redefined.contains(&app.id));

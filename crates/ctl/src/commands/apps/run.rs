@@ -1,5 +1,6 @@
 //! `ekiden run`.
 
+mod input;
 mod output;
 
 use crate::client::remote::Request;
@@ -13,10 +14,12 @@ use crate::error::{Error, Kind, Result};
 use crate::progress::SeenReasons;
 use crate::text;
 use clap::Args;
+use input::{Attachment, InputOptions};
 use output::Output;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 use std::time::Duration;
+use wire::settings::AppSettings;
 use wire::v2::{AppSingle, DeploymentResult};
 use wire::v3::{AppSummary, DeployResponse, Deployment, EnvironmentList, JobRun};
 
@@ -51,15 +54,22 @@ pub struct Run {
     /// Stop the job's current run and start a new one
     #[arg(long)]
     force: bool,
+    /// In a preview, run the command even if it could change data that the preview shares with its base
+    #[arg(long, requires = "command")]
+    allow_base_migration: bool,
+    #[command(flatten)]
+    input: InputOptions,
 }
 
 const AFTER_HELP: &str = "\
 Prints the output of the job or command and exits with its exit code. A one-off command runs on any node, in a \
 temporary group. It gets the app's secrets, networks and host volumes, but not its ports, health checks or persistent \
-volumes. It has no terminal; for an interactive command, use `ekiden exec`.
+volumes. It reads your stdin, and has a terminal if you do.
 
   ekiden run /pay/backup                     run a job now
   ekiden run /pay/api -- ./manage.py check   run a one-off command
+  ekiden run /pay/api -- python < fix.py     pipe a file to a command
+  ekiden run /pay/api -- bash                open a shell
 ";
 
 fn variable(typed: &str) -> std::result::Result<(String, String), String> {
@@ -73,10 +83,18 @@ impl Run {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         if self.command.is_empty() {
             let accepted = self.restart(session).await?;
-            return self.watch(session, accepted).await.map_err(|it| it.fail_on_closed_pipe("the job continues"));
+            self.input.warn_if_ignored(session);
+            return self
+                .watch(session, accepted, Attachment::default())
+                .await
+                .map_err(|it| it.fail_on_closed_pipe("the job continues"));
         }
-        let (place, accepted) = self.start_command(session).await?;
-        let ended = self.watch(session, accepted).await;
+        let input = if self.detach { Attachment::default() } else { self.input.open(session).await? };
+        let (place, accepted) = self.start_command(session, &input).await?;
+        if self.detach {
+            self.input.warn_if_ignored(session);
+        }
+        let ended = self.watch(session, accepted, input).await;
         let ended = ended.map_err(|it| it.fail_on_closed_pipe("the command is stopped if it was still running"));
         let is_over = |it: &Error| !matches!(it.kind, Kind::Unreachable | Kind::Temporary | Kind::Interrupted);
         if !self.detach && ended.as_ref().err().is_none_or(is_over) {
@@ -109,7 +127,7 @@ impl Run {
     }
 
     /// Starts the command in a temporary group.
-    async fn start_command(&self, session: &Session<'_>) -> Result<(TempGroup, Accepted)> {
+    async fn start_command(&self, session: &Session<'_>, input: &Attachment) -> Result<(TempGroup, Accepted)> {
         let of = text::app_id(&self.id);
         let (_, value) = session.request::<AppSingle>(Request::get(format!("/v2/apps{of}"))).await?;
         let (around, name) = of.rsplit_once('/').unwrap_or(("", &of));
@@ -117,6 +135,10 @@ impl Run {
         let id = format!("{group}/{name}");
         let mut definition = self.definition(&value["app"])?;
         definition.insert("id".to_owned(), id.clone().into());
+        input.prepare(&mut definition);
+        if self.allow_base_migration {
+            wire::settings::set(&mut definition, &AppSettings::DECLARED.job_allows_base_migration, "true");
+        }
         let (list, _) = session.request::<EnvironmentList>(Request::get("/v3/environments")).await?;
         // Environments cannot be nested. A group inside one is removed with it.
         let is_nested = list.environments.iter().any(|it| of.starts_with(&format!("{}/", it.path)));
@@ -154,7 +176,7 @@ impl Run {
     }
 
     /// Prints the run's output until it finishes.
-    async fn watch(&self, session: &mut Session<'_>, accepted: Accepted) -> Result<()> {
+    async fn watch(&self, session: &mut Session<'_>, accepted: Accepted, mut input: Attachment) -> Result<()> {
         if self.detach {
             return change::finish(session, vec![accepted], &Wait::default()).await;
         }
@@ -166,9 +188,12 @@ impl Run {
         let (mut reasons, mut n_polls) = (SeenReasons::default(), 0_u32);
         let ended = loop {
             let seen: Deployment = get_with_retry(session, format!("/v3/deployments/{deployment}")).await?;
+            if seen.status == "running" {
+                input.poll(session, &app, output.as_mut()).await?;
+            }
             // Read after polling the status, so that no output from before the exit is missed.
             match &mut output {
-                Some(_) if seen.status != "running" => {}
+                Some(_) if seen.status != "running" || input.awaits_terminal() => {}
                 Some(output) => output.copy(session).await?,
                 None => logs.print_new(session, &mut lines).await?,
             }
@@ -194,6 +219,7 @@ impl Run {
         if session.is_json() {
             session.json(&json!({ "app": app, "deployment": ended.id, "run": run }))?;
         }
+        input.finish(session).await?;
         let result = conclude(&app, !self.command.is_empty(), &ended, &run);
         let Some(problem) = problem else { return result };
         let kind = result.err().map_or(Kind::Unexpected, |it| it.kind);

@@ -105,7 +105,27 @@ pub(crate) async fn show(session: &mut Session<'_>, path: &str) -> Result<()> {
         let routes = urls::of(session, &[path]).await;
         urls::warn(session, &routes);
     }
+    print_shared(session, &environment);
     Ok(())
+}
+
+/// Prints what an environment shares with its base, with one line for each kind.
+fn print_shared(session: &mut Session<'_>, environment: &v3::Environment) {
+    let Some(base) = &environment.base else { return };
+    for group in environment.shared.chunk_by(|one, next| one.kind == next.kind) {
+        let kind = match group[0].kind.as_str() {
+            "app" => "apps",
+            "address" => "database addresses",
+            "volume" => "volumes",
+            "secret" => "secrets",
+            other => other,
+        };
+        let names: Vec<&str> = group.iter().map(|shared| shared.name.as_str()).collect();
+        session.note(&format!("shares {kind} with {base}: {}", names.join(", ")));
+    }
+    if environment.allow_base_migration {
+        session.note(&format!("its jobs and release commands may change the data of {base}"));
+    }
 }
 
 /// Creates or extends a temporary environment whose apps reach whatever `app` reaches.

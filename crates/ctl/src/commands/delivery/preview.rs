@@ -29,7 +29,7 @@ pub enum Preview {
     /// List previews and when they expire
     #[command(alias = "ls")]
     List(list::List),
-    /// Show a preview's apps and their addresses
+    /// Show a preview's apps, their addresses and what it shares with its base
     Show(show::Show),
     /// Extend a preview's lifetime
     Extend(extend::Extend),
@@ -139,10 +139,10 @@ fn environment_name(name: &str) -> String {
 /// How to treat the release commands of the copied apps.
 #[derive(Clone, Debug, Args)]
 struct ReleaseOptions {
-    /// Run release commands even if they could migrate a database that the preview shares with its base
+    /// Run jobs and release commands even if they could change data that the preview shares with its base
     #[arg(long)]
     allow_base_migration: bool,
-    /// Start the copies without running their release commands
+    /// Start the copies without their release commands, and suspend jobs that could change the base's data
     #[arg(long, conflicts_with = "allow_base_migration")]
     skip_release: bool,
 }

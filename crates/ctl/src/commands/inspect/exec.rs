@@ -1,25 +1,14 @@
 //! `ekiden exec`.
 
-use crate::client::remote::{Request, Socket};
+use crate::client::remote::Request;
 use crate::client::session::Session;
+use crate::client::stdio::{self, Input};
 use crate::error::{Error, Kind, Result};
-use crate::platform::{self, RawMode, ResizeWatcher};
+use crate::platform::{self, RawMode};
 use crate::text;
 use clap::Args;
-use futures::{SinkExt, StreamExt};
-use std::io::{ErrorKind, Read};
-use std::thread;
-use std::time::Duration;
-use tokio::sync::mpsc;
-use tokio::time::timeout;
-use tokio_tungstenite::tungstenite::Message;
 use wire::v2;
-use wire::v3::{ExecResult, TerminalSize};
-
-/// The connection is considered dead after this long without a message.
-pub(super) const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
-
-const CHUNK_BYTES: usize = 16 << 10;
+use wire::v3::TerminalSize;
 
 /// Run a command in a container. The default command is a shell.
 #[derive(Clone, Debug, Args)]
@@ -73,7 +62,9 @@ impl Exec {
         let size = platform::terminal_size().filter(|_| is_terminal);
         let mut socket = session.socket(&self.request(&instance, tty, size)).await?;
         let raw = if tty && is_terminal { RawMode::enable() } else { None };
-        let ended = self.forward_io(session, &mut socket, raw.is_some()).await;
+        let mut input = Input::read(if self.no_stdin { Box::new(std::io::empty()) } else { session.take_stdin() });
+        let print = |is_stderr, bytes: &[u8]| if is_stderr { session.raw_error(bytes) } else { session.raw(bytes) };
+        let ended = stdio::relay(&mut socket, &mut input, raw.is_some(), print).await;
         drop(raw);
         let ended = ended.map_err(|it| it.fail_on_closed_pipe("the command is stopped if it was still running"))?;
         match (ended.exit_code, ended.message) {
@@ -94,71 +85,6 @@ impl Exec {
         let named = [("container", &self.container), ("user", &self.user)];
         let named = named.into_iter().filter_map(|(name, value)| Some((name, value.as_ref()?)));
         named.fold(request, |it, (name, value)| it.with(name, value))
-    }
-
-    /// Forwards input and output until the command exits.
-    async fn forward_io(&self, session: &mut Session<'_>, socket: &mut Socket, is_raw: bool) -> Result<ExecResult> {
-        let (mut say, mut hear) = socket.split();
-        let (typed, mut keys) = mpsc::channel(4);
-        if self.no_stdin {
-            drop(typed);
-        } else {
-            let mut stdin = session.take_stdin();
-            // A detached thread, because a terminal read blocks until the user types.
-            thread::spawn(move || {
-                let mut chunk = vec![0; CHUNK_BYTES];
-                loop {
-                    let input = match stdin.read(&mut chunk) {
-                        Ok(0) => return,
-                        Ok(n) => Ok(on_channel(0, &chunk[..n])),
-                        Err(err) if err.kind() == ErrorKind::Interrupted => continue,
-                        Err(err) => Err(err),
-                    };
-                    if typed.blocking_send(input).is_err() {
-                        return;
-                    }
-                }
-            });
-        }
-        let up = async {
-            let mut resized = ResizeWatcher::new(is_raw);
-            loop {
-                let message = tokio::select! {
-                    key = keys.recv() => match key {
-                        Some(Ok(key)) => key,
-                        // The command must not mistake partial input for all of it.
-                        Some(Err(err)) => {
-                            let err = Error::new(Kind::Unexpected, format!("cannot read stdin: {err}"));
-                            return err.hint("`--no-stdin` runs the command without input");
-                        }
-                        None => break,
-                    },
-                    size = resized.next() => on_channel(4, &serde_json::to_vec(&size).unwrap_or_default()),
-                };
-                if say.send(message).await.is_err() {
-                    break;
-                }
-            }
-            let _ = say.send(on_channel(255, &[0])).await;
-            std::future::pending::<Error>().await
-        };
-        let down = async {
-            // The server sends keepalives, so a timeout frees the terminal if the connection is dead.
-            while let Ok(Some(Ok(message))) = timeout(IDLE_TIMEOUT, hear.next()).await {
-                let Message::Binary(bytes) = message else { continue };
-                match bytes.split_first() {
-                    Some((1, text)) => session.raw(text)?,
-                    Some((2, text)) => session.raw_error(text)?,
-                    Some((3, end)) => return Ok(serde_json::from_slice(end).unwrap_or_default()),
-                    _ => {}
-                }
-            }
-            Ok(ExecResult::default())
-        };
-        tokio::select! {
-            ended = down => ended,
-            err = up => Err(err),
-        }
     }
 }
 
@@ -198,8 +124,4 @@ pub(super) async fn instance(session: &Session<'_>, typed: &str) -> Result<Strin
     let err = Error::new(Kind::NotFound, format!("{app} has no running instances"));
     Err(err
         .hint(format!("run `ekiden explain {app}` for the cause, or `ekiden logs {app}` for the last instance's logs")))
-}
-
-pub(super) fn on_channel(channel: u8, bytes: &[u8]) -> Message {
-    Message::Binary([&[channel], bytes].concat().into())
 }

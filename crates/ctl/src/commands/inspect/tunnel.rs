@@ -1,8 +1,9 @@
 //! What `port-forward` and `cp` share: the instance that they reach, and the messages of their sessions.
 
-use super::exec::{self, IDLE_TIMEOUT};
+use super::exec;
 use crate::client::remote::{Request, Socket};
 use crate::client::session::Session;
+use crate::client::stdio::{IDLE_TIMEOUT, on_channel};
 use crate::commands::apps::service::replicas;
 use crate::error::{Error, Kind, Result};
 use crate::text;
@@ -87,9 +88,9 @@ pub(super) async fn receive(socket: &mut SplitStream<Socket>) -> Result<Received
 }
 
 pub(super) fn data(bytes: &[u8]) -> Message {
-    exec::on_channel(0, bytes)
+    on_channel(0, bytes)
 }
 
 pub(super) fn end_of_data() -> Message {
-    exec::on_channel(255, &[0])
+    on_channel(255, &[0])
 }

@@ -21,6 +21,23 @@ pub(super) struct Output {
     request: Request,
     stream: Stream,
     received: Received,
+    /// How many bytes the log stream has delivered.
+    offset: u64,
+    pub(super) printed: Printed,
+}
+
+/// How many bytes have been printed. A terminal's output arrives both in its sessions and in the log stream.
+#[derive(Debug, Default)]
+pub(super) struct Printed(u64);
+
+impl Printed {
+    /// Returns the part of the bytes at `offset` that is still to be printed, and advances past them.
+    pub(super) fn rest_of<'a>(&mut self, offset: &mut u64, bytes: &'a [u8]) -> &'a [u8] {
+        let n_seen = self.0.saturating_sub(*offset).min(bytes.len() as u64);
+        *offset += bytes.len() as u64;
+        self.0 = self.0.max(*offset);
+        &bytes[n_seen as usize..]
+    }
 }
 
 /// The output received so far.
@@ -50,7 +67,13 @@ enum Task {
 impl Output {
     pub(super) fn new(deployment: &str) -> Self {
         let request = Request::get("/v3/logs").with("deployment", deployment).with_flag("exact", true);
-        Self { request, stream: Stream::new(false, None), received: Received::default() }
+        Self {
+            request,
+            stream: Stream::new(false, None),
+            received: Received::default(),
+            offset: 0,
+            printed: Printed::default(),
+        }
     }
 
     /// Returns whether a container of the run may be writing output.
@@ -60,12 +83,13 @@ impl Output {
 
     /// Copies the output that is new since the last call.
     pub(super) async fn copy(&mut self, session: &mut Session<'_>) -> Result<()> {
-        let Self { request, stream, received } = self;
+        let Self { request, stream, received, offset, printed } = self;
         let write = |session: &mut Session<'_>, event: &Event| {
             let batch: LogLines = serde_json::from_str(&event.data).map_err(|it| malformed(&it))?;
             for line in &batch.lines {
                 let bytes = received.accept(line)?;
-                if line.stream == "stderr" { session.raw_error(&bytes) } else { session.raw(&bytes) }?;
+                let bytes = printed.rest_of(offset, &bytes);
+                if line.stream == "stderr" { session.raw_error(bytes) } else { session.raw(bytes) }?;
             }
             for notice in batch.notices {
                 if !received.notices.contains(&notice) {
@@ -194,6 +218,13 @@ mod tests {
         let mut received = Received { notices, last_task: Some("job.2".to_owned()), ..Received::default() };
         let printed = lines.iter().flat_map(|it| received.accept(it).unwrap()).collect();
         (printed, received)
+    }
+
+    #[test]
+    fn output_from_two_sources_is_printed_once() {
+        let (mut printed, mut offsets) = (Printed::default(), [0, 0]);
+        let chunks = [(0, "ab"), (1, "a"), (1, "bcd"), (0, "c"), (0, "de")];
+        assert_eq!(chunks.map(|(n, text)| printed.rest_of(&mut offsets[n], text.as_bytes())).concat(), b"abcde");
     }
 
     #[test]

@@ -25,6 +25,9 @@ pub struct Create {
     /// A link to more information
     #[arg(long, value_name = "URL")]
     link: Option<String>,
+    /// Let its jobs and release commands run even if they could change data that it shares with its base
+    #[arg(long)]
+    allow_base_migration: bool,
 }
 
 impl Create {
@@ -32,7 +35,9 @@ impl Create {
         let path = text::app_id(&self.id);
         let base = self.base.as_deref().map(text::app_id);
         let (ttl, sleep_after, link) = (self.ttl.clone(), self.sleep_after.clone(), self.link.clone());
-        let requested = EnvironmentRequest { base, ttl, sleep_after, link, ..EnvironmentRequest::default() };
+        let allow_base_migration = self.allow_base_migration.then_some(true);
+        let requested =
+            EnvironmentRequest { base, ttl, sleep_after, link, allow_base_migration, ..EnvironmentRequest::default() };
         super::put(session, &path, &requested).await?;
         session.note(&format!("{path}  environment ready"));
         change::done(session, "created")
