@@ -1,8 +1,11 @@
-//! Embeds the web UI in the binary, compressed.
+//! Embeds the web UI in the binary, compressed, and records the commit.
 //!
 //! Uses the output of `make ui` (`ui/dist`) if there is one. Otherwise a release build, such as `cargo install`, builds
 //! the UI with npm in `OUT_DIR`; debug builds never run npm. Without a UI, the build prints a warning and the binary
 //! serves a notice in its place.
+
+#[path = "build/commit.rs"]
+mod commit;
 
 use flate2::{Compression, GzBuilder};
 use std::fmt::Write as _;
@@ -20,13 +23,14 @@ const UI_INPUTS: [&str; 8] =
 const OUTPUT_LINES: usize = 15;
 
 fn main() -> io::Result<()> {
+    // Read at run time, because this script may have been compiled from a different checkout.
+    let sources = PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").ok_or(io::ErrorKind::NotFound)?);
+    commit::record(&sources.join("../.."))?;
     // Only a server has the UI.
     if std::env::var("CARGO_CFG_TARGET_OS").is_ok_and(|system| system != "linux") {
         println!("cargo::rerun-if-changed=build.rs");
         return Ok(());
     }
-    // Read at run time, because this script may have been compiled from a different checkout.
-    let sources = PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").ok_or(io::ErrorKind::NotFound)?);
     let out = PathBuf::from(std::env::var_os("OUT_DIR").ok_or(io::ErrorKind::NotFound)?);
     let mut files = Vec::new();
     if let Some(dist) = find_or_build(&sources.join("../../ui"), &out)? {

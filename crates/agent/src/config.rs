@@ -171,6 +171,8 @@ pub struct ConsulArgs {
 /// The validated agent configuration.
 #[derive(Clone, Debug)]
 pub struct Config {
+    /// The commit that the binary was built from, if it is known.
+    pub commit: Option<&'static str>,
     /// The node's name.
     pub name: NodeId,
     /// The host name or address at which the node's ports are reachable.
@@ -325,6 +327,7 @@ impl Args {
             snapshot_keys,
             diagnostics: self.diagnostics.check()?,
             consul: self.consul.check()?,
+            commit: None,
             name: NodeId::new(&name),
             servers: self.servers,
             data_dir,

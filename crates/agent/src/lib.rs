@@ -188,7 +188,7 @@ pub async fn run(
         capacity: config.capacity,
         ports: config.ports,
         attributes: config.attributes.clone(),
-        versions: node_versions(config.consul.is_some()),
+        versions: node_versions(config.commit, config.consul.is_some()),
         grants: config.grants.clone(),
     };
     if let Some(reason) = description.validation_error() {
@@ -326,11 +326,13 @@ pub async fn run(
 }
 
 /// The node's versions at startup. The web UI shows Consul names only if a node has the entry `consul`.
-fn node_versions(uses_consul: bool) -> BTreeMap<String, String> {
+fn node_versions(commit: Option<&str>, uses_consul: bool) -> BTreeMap<String, String> {
     let mut versions = BTreeMap::from([
         ("agent".to_owned(), env!("CARGO_PKG_VERSION").to_owned()),
+        ("format".to_owned(), model::FORMAT_VERSION.to_string()),
         (model::PROTOCOL_REVISION_KEY.to_owned(), model::PROTOCOL_REVISION.to_string()),
     ]);
+    versions.extend(commit.map(|commit| ("commit".to_owned(), commit.to_owned())));
     versions.extend(uses_consul.then(|| ("consul".to_owned(), "enabled".to_owned())));
     versions
 }

@@ -51,6 +51,8 @@ const UPLOADS_MAX: usize = 16;
 pub struct Config {
     /// Ekiden's version.
     pub version: String,
+    /// The commit that the binary was built from, if it is known.
+    pub commit: Option<&'static str>,
     /// The cluster name, as it appears in certificates.
     pub cluster: String,
     /// Body size limit in bytes. Larger bodies get a 413.
@@ -87,6 +89,7 @@ impl Default for Config {
     fn default() -> Self {
         Self {
             version: env!("CARGO_PKG_VERSION").to_owned(),
+            commit: None,
             cluster: "ekiden".to_owned(),
             body_bytes_max: 1024 * 1024,
             bodies_bytes_max: 64 * 1024 * 1024,

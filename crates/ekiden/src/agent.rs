@@ -38,7 +38,8 @@ pub(crate) async fn run(
         },
     };
     tokio::spawn(crate::gateway::check_names(config.agent.gateway_socket.clone(), shutdown.clone()));
-    agent::run(config.agent, identity, registry, shutdown).await.context("cannot run the agent")
+    let config = agent::Config { commit: crate::COMMIT, ..config.agent };
+    agent::run(config, identity, registry, shutdown).await.context("cannot run the agent")
 }
 
 async fn serve_metrics(address: SocketAddr, registry: &Registry, shutdown: CancellationToken) -> anyhow::Result<()> {

@@ -16,13 +16,17 @@ use clap::error::{ContextKind, ErrorKind};
 use clap::{ArgAction, CommandFactory, FromArgMatches, Parser};
 use std::ffi::OsString;
 use std::process::ExitCode;
+use std::sync::LazyLock;
 
 /// Exit code for an invalid command line (`EX_USAGE` in `sysexits.h`).
 const USAGE: u8 = 64;
 
+static VERSION: LazyLock<String> = LazyLock::new(|| ctl::version_text(crate::COMMIT));
+
 /// Ekiden is a container orchestrator with a Marathon-compatible API.
 #[derive(Debug, Parser)]
-#[command(name = "ekiden", version, max_term_width = 100, after_help = AFTER_HELP, disable_help_flag = true)]
+#[command(name = "ekiden", version = VERSION.as_str())]
+#[command(max_term_width = 100, after_help = AFTER_HELP, disable_help_flag = true)]
 pub(crate) struct Cli {
     /// Print help
     #[arg(short, long, global = true, action = ArgAction::HelpShort, display_order = 1000)]

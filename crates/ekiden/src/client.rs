@@ -13,7 +13,10 @@ pub(crate) fn run(args: ctl::Args, program: &clap::Command) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let code = runtime.block_on(async { ctl::run(args, program, &mut ctl::Io::from_process()).await });
+    let code = runtime.block_on(async {
+        let mut io = ctl::Io { commit: crate::COMMIT, ..ctl::Io::from_process() };
+        ctl::run(args, program, &mut io).await
+    });
     // A read from stdin or a DNS lookup may still be in progress.
     runtime.shutdown_background();
     ExitCode::from(code)

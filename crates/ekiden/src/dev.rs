@@ -118,7 +118,8 @@ pub(crate) async fn run(
     let welcome = welcome(listen, edge.filter(|_| embedded.is_some()), &data_dir) + &warnings;
     let (control, node_registry, stop) = (server.control.clone(), registry.clone(), agent_shutdown.clone());
     let agent = tokio::spawn(async move {
-        let running = Box::pin(agent::run(agent.clone(), known_agent.clone(), node_registry, stop.clone()));
+        let node = agent::Config { commit: crate::COMMIT, ..agent.clone() };
+        let running = Box::pin(agent::run(node, known_agent.clone(), node_registry, stop.clone()));
         let Some(embedded) = embedded else {
             stop.run_until_cancelled(gateway::unregister(&control, agent.name.clone())).await;
             return running.await;

@@ -56,6 +56,9 @@ use std::process::ExitCode;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
+/// The commit that this binary was built from, if the build knew it.
+const COMMIT: Option<&str> = option_env!("EKIDEN_BUILT_FROM");
+
 /// The stack of the main thread on Linux and macOS. On Windows it has an eighth of this, too little for the parser.
 const STACK_BYTES: usize = 8 << 20;
 

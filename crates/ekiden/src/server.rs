@@ -187,7 +187,7 @@ impl Server {
         let metrics = HttpMetrics::register(registry).context("cannot register the API's metrics")?;
         let limits = Limits::for_file_limit(files::limit());
         let readers_max = SubscriberLimits::for_connections(limits.connections_max);
-        let config = api::Config { version: env!("CARGO_PKG_VERSION").to_owned(), readers_max, ..config };
+        let config = api::Config { commit: crate::COMMIT, readers_max, ..config };
         if let Some(oidc) = &config.login {
             let scheme = if config.is_secure { "https" } else { "http" };
             let url =

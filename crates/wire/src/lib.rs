@@ -28,6 +28,7 @@ pub mod work;
 
 pub mod user;
 
+pub use model::FORMAT_VERSION;
 pub use model::Redactor;
 
 #[cfg(any(test, feature = "testing"))]

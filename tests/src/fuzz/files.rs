@@ -47,6 +47,7 @@ fn run(args: &Args, file: &[u8]) -> Option<Vec<u8>> {
         stdout_is_terminal: false,
         stderr_is_terminal: false,
         no_color: true,
+        commit: None,
         user: None,
         ci: false,
         dir: "/nowhere".into(),

@@ -2909,7 +2909,7 @@ export interface Info {
   name: string;
   /** The Marathon version that this API is compatible with. */
   version: string;
-  /** The actual product and version, such as `ekiden 0.1.0`. */
+  /** The actual product, version and commit, such as `ekiden 0.5.0 1a2b3c4d`. */
   buildref: string;
   /** Whether there is a leader. */
   elected: boolean;
@@ -2999,6 +2999,8 @@ export interface PluginList {
 export interface MemberList {
   /** The servers, sorted by address. */
   members: Member[];
+  /** The format version that the cluster writes, which every server must support. */
+  formatVersion?: number;
 }
 
 /** A control plane server and its status. */
@@ -3023,6 +3025,10 @@ export interface MemberState {
   role: string;
   /** Ekiden's version. */
   version: string;
+  /** The commit that its binary was built from, if known. */
+  commit?: string;
+  /** The newest format version that it supports, if known. */
+  formatVersion?: number;
   /** Its wall clock. */
   time: string;
   /** Offset from the median of the servers' clocks, in milliseconds. Negative if it is behind. */

@@ -107,7 +107,7 @@ pub(crate) async fn info(api: &Api) -> Response {
     let info = v2::Info {
         name: "marathon".to_owned(),
         version: MARATHON_VERSION.to_owned(),
-        buildref: format!("ekiden {}", api.config.version),
+        buildref: ["ekiden", &api.config.version].into_iter().chain(api.config.commit).collect::<Vec<_>>().join(" "),
         elected: leadership.leader_http.is_some(),
         leader: leadership.leader_http.clone(),
         framework_id: cluster,

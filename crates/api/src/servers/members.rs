@@ -20,16 +20,22 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
         let others = api.control.others();
         members.extend(join_all(others.iter().map(|it| peer_status(api, it, &request.headers))).await);
     }
+    let mut format_version = None;
     // Look up the IDs of unreachable servers too: they are usually the ones to remove.
     if let Ok(state) = api.control.view(Freshness::Local).await {
         let number = |address: &str| state.members().iter().find(|(_, it)| it.http == address).map(|(id, _)| *id);
         for member in &mut members {
             member.id = member.id.or_else(|| number(&member.address));
+            // Servers up to 0.4.0 report their format version only in the log.
+            if let Some(reported) = &mut member.state {
+                reported.format_version = reported.format_version.or_else(|| state.announced_format(reported.id));
+            }
         }
+        format_version = Some(state.format_version());
     }
     members.sort_by(|a, b| a.address.cmp(&b.address));
     set_lag(&mut members);
-    ok(&v3::MemberList { members })
+    ok(&v3::MemberList { members, format_version })
 }
 
 /// `DELETE /v3/members/{member}`: removes a server permanently.
@@ -59,6 +65,8 @@ async fn local_status(api: &Api) -> v3::Member {
             id: state.id,
             role: if state.is_voter { "voter" } else { "learner" }.to_owned(),
             version: api.config.version.clone(),
+            commit: api.config.commit.map(str::to_owned),
+            format_version: Some(wire::FORMAT_VERSION),
             time: time::print(api.control.now()),
             clock_ahead_ms: state.clock_ahead_ms,
             term: state.term,

@@ -392,6 +392,11 @@ impl State {
         !self.members.is_empty() && self.members.keys().all(|it| self.supported_formats.contains_key(it))
     }
 
+    /// Returns the format version that a server has announced, if any.
+    pub fn announced_format(&self, member: u64) -> Option<u32> {
+        self.supported_formats.get(&member).copied()
+    }
+
     /// Returns the announcement that a server still has to make, if any. With `holds`, it announces only the current
     /// version, which keeps a downgrade possible.
     pub fn announcement(&self, member: u64, holds: bool) -> Option<Command> {

@@ -548,6 +548,11 @@ impl<'a> Session<'a> {
         self.raw_var(name).filter(|it| !it.trim().is_empty())
     }
 
+    /// Returns the commit that the binary was built from, if it is known.
+    pub(crate) const fn commit(&self) -> Option<&'static str> {
+        self.io.commit
+    }
+
     /// Returns an environment variable, even if it is empty.
     pub(crate) fn raw_var(&self, name: &str) -> Option<String> {
         (self.io.var)(name)

@@ -37,6 +37,18 @@ pub(crate) struct Machine {
     pub(crate) gateway: Option<v3::Gateway>,
 }
 
+/// Returns the format version that the cluster writes.
+pub(crate) async fn format_version(session: &Session<'_>) -> Result<u32> {
+    let (list, _) = session.request::<v3::MemberList>(Request::get("/v3/members")).await?;
+    if let Some(format_version) = list.format_version {
+        return Ok(format_version);
+    }
+    // Servers up to 0.4.0 report it only in a snapshot.
+    let snapshot = session.download(&Request::get("/v3/snapshot")).await?;
+    let invalid = |error| Error::new(Kind::Unexpected, format!("cannot read the cluster's format version: {error}"));
+    Ok(snapshot_file::unpack(&snapshot).map_err(invalid)?.head.format_version)
+}
+
 impl Inventory {
     pub(crate) async fn fetch(session: &Session<'_>) -> Result<Self> {
         let (members, _) = session.request::<v3::MemberList>(Request::get("/v3/members")).await?;

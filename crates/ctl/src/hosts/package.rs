@@ -107,7 +107,8 @@ impl Package {
     }
 
     /// Sends the package to a host's cache, and checks that it runs there. Nothing is installed yet.
-    pub(crate) async fn send(&self, host: &Host, allows_downgrade: bool) -> Result<()> {
+    /// `format_version` is the cluster's, if the host runs or gets one of its servers.
+    pub(crate) async fn send(&self, host: &Host, allows_downgrade: bool, format_version: Option<u32>) -> Result<()> {
         let start = || Script::changing(&[script::PACKAGES]);
         let is_present = !host.ssh.run(&start().call("prepare_upload", [&self.checksum])).await?.is_empty();
         match &self.source {
@@ -116,7 +117,8 @@ impl Package {
             Source::Url(url) => drop(host.ssh.run(&start().call("download", [url])).await?),
         }
         let downgrade = if allows_downgrade { "downgrade" } else { "" };
-        host.ssh.run(&start().call("check_package", [&self.checksum, downgrade])).await.map(drop)
+        let format_version = format_version.map(|number| number.to_string()).unwrap_or_default();
+        host.ssh.run(&start().call("check_package", [&self.checksum, downgrade, &format_version])).await.map(drop)
     }
 
     /// Adds the calls that download and check the package. Returns `None` unless it has a URL.

@@ -83,4 +83,34 @@ mod tests {
             assert_eq!(run(&text[..=end]).stdout, b"", "{}", &text[..=end]);
         }
     }
+
+    /// Stand-ins for binaries, oldest first: a name, what `--version` prints, the commands and the format version.
+    const BINARIES: [(&str, &str, &str, u32); 8] = [
+        ("v1", "0.1.0", "app", 1),
+        ("v2", "0.1.0", "app|secret", 10),
+        ("v3", "0.1.0", "app|secret|route", 11),
+        ("v4", "0.1.0", "app|secret|route|port-forward", 12),
+        ("v5", "0.5.0 (commit ffff, format version 13)", "*", 13),
+        ("v5_later", "0.5.0 (commit 0000, format version 14)", "*", 14),
+        ("v9", "0.9.0 (format version 14)", "*", 14),
+        ("v10", "0.10.0 (format version 14)", "*", 14),
+    ];
+
+    fn passes(check: &'static str, arguments: [&str; 2]) -> bool {
+        let functions = BINARIES.map(|(name, version, commands, _)| {
+            format!("{name}() {{ case ${{2:-}} in '') echo 'ekiden {version}';; {commands}) ;; *) false;; esac; }}\n")
+        });
+        run(&(functions.concat() + &Script::reading(&[PACKAGES]).call(check, arguments).text())).status.success()
+    }
+
+    #[test]
+    fn guards_order_all_releases_by_version_and_format() {
+        for (rank, (new, _, _, supported)) in BINARIES.into_iter().enumerate() {
+            for (installed_rank, (installed, _, _, written)) in BINARIES.into_iter().enumerate() {
+                assert_eq!(passes("check_not_older", [new, installed]), rank >= installed_rank, "{new}, {installed}");
+                assert_eq!(passes("check_format", [new, &written.to_string()]), supported >= written, "{new}");
+            }
+        }
+        assert!(!passes("check_not_older", ["true", "v1"]) && !passes("check_format", ["true", "1"]));
+    }
 }

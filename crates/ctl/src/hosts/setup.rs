@@ -103,8 +103,16 @@ pub(crate) fn print_plan(session: &mut Session<'_>, plan: &[Assignment<'_>], is_
 }
 
 /// Installs Docker and Ekiden, and opens the ports. No host gets anything until the package has run on all.
-pub(crate) async fn install(session: &mut Session<'_>, plan: &[Assignment<'_>]) -> Result<()> {
-    let uploads: Vec<_> = plan.iter().filter_map(|it| Some(it.package?.send(it.host, false))).collect();
+/// `format_version` is that of the cluster, if it exists.
+pub(crate) async fn install(
+    session: &mut Session<'_>,
+    plan: &[Assignment<'_>],
+    format_version: Option<u32>,
+) -> Result<()> {
+    let uploads: Vec<_> = plan
+        .iter()
+        .filter_map(|new| Some(new.package?.send(new.host, false, format_version.filter(|_| new.roles.is_server))))
+        .collect();
     if !uploads.is_empty() {
         session.note(&format!("sending the package to {}", text::count(uploads.len(), "host")));
         on_all(uploads).await.map_err(|error| error.detail("nothing was installed"))?;
@@ -175,6 +183,15 @@ impl<'a> Assignment<'a> {
     /// Returns the URL at which this machine reaches the host's API.
     pub(crate) fn url(&self) -> String {
         self.host.api_url(&self.address)
+    }
+
+    /// Fails if the host gets a server and keeps a binary that is too old for the cluster.
+    pub(crate) async fn check_installed(&self, format_version: u32) -> Result<()> {
+        if !self.roles.is_server || self.package.is_some() {
+            return Ok(());
+        }
+        let script = Script::reading(&[script::PACKAGES]).call("check_format", ["ekiden", &format_version.to_string()]);
+        self.host.ssh.run(&script).await.map(drop)
     }
 
     fn summary(&self) -> Summary {

@@ -28,6 +28,8 @@ pub struct Io {
     pub stderr_is_terminal: bool,
     /// Whether color is disabled by `NO_COLOR` or a dumb terminal.
     pub no_color: bool,
+    /// The commit that the binary was built from, if it is known.
+    pub commit: Option<&'static str>,
     /// The user who triggered the CI job, or else the logged-in user.
     pub user: Option<String>,
     /// Whether this is a CI job, where progress is one line per change even on a terminal.
@@ -91,6 +93,7 @@ impl Io {
             stdout_is_terminal: io::stdout().is_terminal(),
             stderr_is_terminal: io::stderr().is_terminal(),
             no_color: set("NO_COLOR") || !has_escape_sequences,
+            commit: None,
             user: USER_VARIABLES.iter().find_map(name),
             ci: std::env::var("CI").is_ok_and(|it| !matches!(it.as_str(), "" | "0" | "false")),
             dir: std::env::current_dir().unwrap_or_default(),

@@ -279,7 +279,7 @@ async fn version_needs_no_cluster() {
         &fake.run("version").await,
         "
 -- stdout
-ekiden 0.1.0
+ekiden 0.5.0 (commit 1a2b3c4d, format version 13)
 cluster ekiden 0.1.0 (Marathon API 1.11.24)
 -- exit 0
 ",
@@ -288,7 +288,7 @@ cluster ekiden 0.1.0 (Marathon API 1.11.24)
         &FakeServer::new().run("version").await,
         "
 -- stdout
-ekiden 0.1.0
+ekiden 0.5.0 (commit 1a2b3c4d, format version 13)
 -- stderr
 no server responded at http://fake
 -- exit 0
@@ -411,7 +411,7 @@ error: Node 'vm-2' is alive
 #[tokio::test]
 async fn doctor_reports_problems_and_fixes() {
     let state = json!({
-        "id": 1, "version": "0.1.0", "time": "2026-11-21T05:24:52.000Z", "clockAheadMs": 0, "term": 3, "applied": 42,
+        "id": 1, "version": "0.5.0", "time": "2026-11-21T05:24:52.000Z", "clockAheadMs": 0, "term": 3, "applied": 42,
         "behind": 0, "dataDir": "/data", "diskFree": 20480, "diskSize": 40960, "diskFull": false,
     });
     let members = |full: bool| {
@@ -434,7 +434,7 @@ async fn doctor_reports_problems_and_fixes() {
 ✓ members      1 of 1 reachable, leader 10.0.0.1:8080
 ✓ clocks       in sync
 ✓ disks        all servers have enough free space
-✓ versions     all on 0.1.0
+✓ versions     all on 0.5.0
 ! nodes        no nodes, so nothing can run
                → run `ekiden agent` on a host to add it as a node
 ✓ orphans      none

@@ -62,6 +62,9 @@ fn package_is_complete_and_reproducible() {
     let read = |path: &str| fs::read_to_string(root.join(path)).expect(path);
     let configs = "/etc/ekiden/agent.toml\n/etc/ekiden/gateway.toml\n/etc/ekiden/server.toml\n";
     assert_eq!(read("DEBIAN/conffiles"), format!("{configs}/etc/needrestart/conf.d/ekiden.conf\n"));
+    let commit = option_env!("EKIDEN_BUILT_FROM").map(|commit| format!("-{commit}")).unwrap_or_default();
+    let name = package.file_name().unwrap().to_str().unwrap();
+    assert!(name.starts_with(&format!("ekiden_{}{commit}_", env!("CARGO_PKG_VERSION"))), "{name}");
     let control = read("DEBIAN/control");
     assert!(control.contains("\nVersion: 0.") && control.contains("\nDepends: libc6 (>= "), "{control}");
     for role in ["agent", "gateway", "server"] {

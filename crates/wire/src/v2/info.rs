@@ -12,7 +12,7 @@ pub struct Info {
     pub name: String,
     /// The Marathon version that this API is compatible with.
     pub version: String,
-    /// The actual product and version, such as `ekiden 0.1.0`.
+    /// The actual product, version and commit, such as `ekiden 0.5.0 1a2b3c4d`.
     pub buildref: String,
     /// Whether there is a leader.
     pub elected: bool,

@@ -6,9 +6,13 @@ use serde::{Deserialize, Serialize};
 
 /// Response of `GET /v3/members`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
 pub struct MemberList {
     /// The servers, sorted by address.
     pub members: Vec<Member>,
+    /// The format version that the cluster writes, which every server must support.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub format_version: Option<u32>,
 }
 
 /// A control plane server and its status.
@@ -41,6 +45,12 @@ pub struct MemberState {
     pub role: String,
     /// Ekiden's version.
     pub version: String,
+    /// The commit that its binary was built from, if known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub commit: Option<String>,
+    /// The newest format version that it supports, if known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub format_version: Option<u32>,
     /// Its wall clock.
     pub time: String,
     /// Offset from the median of the servers' clocks, in milliseconds. Negative if it is behind.

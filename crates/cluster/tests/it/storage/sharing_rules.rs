@@ -5,7 +5,6 @@ use crate::storage::sharing::{WEB, WORKER, cluster, mounted, mounting, owner, sh
 use crate::storage::volumes::{assert_conflict, change, retained};
 use crate::support::*;
 use cluster::copies::{CopyOptions, ReleaseMode, copies};
-use cluster::state::format_version::FORMAT_VERSION;
 use cluster::*;
 
 fn path(text: &str) -> PathId {
@@ -34,7 +33,7 @@ fn rejects_definitions_without_one_volume_to_share() {
     ] {
         assert_conflict(cluster().submit(put(apps)), expected);
     }
-    assert_eq!(put(vec![worker(1)]).format_version(), FORMAT_VERSION);
+    assert_eq!(put(vec![worker(1)]).format_version(), 12);
 }
 
 #[test]

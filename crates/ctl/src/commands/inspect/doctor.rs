@@ -6,6 +6,7 @@ mod hosts;
 mod isolation;
 mod local;
 mod routes;
+mod versions;
 mod volumes;
 
 use crate::client::remote::Request;
@@ -13,6 +14,7 @@ use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
 use crate::output::table::{Table, Tone};
 use crate::text;
+use crate::version::Build;
 use checks::{ClusterData, Finding, Severity, run_checks};
 use clap::Args;
 use serde::de::DeserializeOwned;
@@ -44,12 +46,13 @@ impl Doctor {
 
     async fn collect(&self, session: &Session<'_>) -> Result<ClusterData> {
         let servers = session.ping().await?;
-        let mut seen = ClusterData { version: env!("CARGO_PKG_VERSION").to_owned(), ..ClusterData::default() };
+        let mut seen = ClusterData { version: Build::own(session.commit()), ..ClusterData::default() };
         if servers.iter().any(|it| it.1.is_none()) {
             // Read the clock right after the servers' response, so that clock skew is measured accurately.
             let unchecked = &mut seen.unchecked;
             let members: Option<v3::MemberList> = fetch(session, "members", "/v3/members", unchecked).await;
             seen.now_ms = session.now_ms();
+            seen.format_version = members.as_ref().and_then(|list| list.format_version);
             seen.members = members.map(|it| it.members);
             let list: Option<v3::NodeList> = fetch(session, "nodes", "/v3/nodes", unchecked).await;
             (seen.nodes, seen.breaker) = list.map(|it| (it.nodes, it.breaker)).unzip();

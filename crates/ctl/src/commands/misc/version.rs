@@ -3,6 +3,7 @@
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::Result;
+use crate::version::Build;
 use clap::Args;
 use serde_json::{Value, json};
 
@@ -12,10 +13,12 @@ pub struct Version {}
 
 impl Version {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        let own = env!("CARGO_PKG_VERSION");
+        let own = Build::own(session.commit());
         let info = session.request::<Value>(Request::get("/v2/info")).await.ok().map(|it| it.1);
         if session.is_json() {
-            return session.json(&json!({ "ekiden": own, "cluster": info }));
+            return session.json(&json!({
+                "ekiden": own.version, "commit": own.commit, "formatVersion": own.format_version, "cluster": info,
+            }));
         }
         session.data(&format!("ekiden {own}\n"))?;
         match info {

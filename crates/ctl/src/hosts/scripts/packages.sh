@@ -35,7 +35,39 @@ download() {
     fi
 }
 
-# check_package SHA256 [downgrade]: fails unless the package is intact and can replace what is installed.
+# identify BINARY: prints its format version and its version. Releases up to 0.4.0 all report 0.1.0 and no format
+# version, so each is recognized by a command that it added.
+identify() {
+    if [ "$("$1" --version)" != 'ekiden 0.1.0' ]; then
+        "$1" --version | sed -n 's/^ekiden \([^ ]*\) .*format version \([0-9]*\).*/\2 \1/p' | grep . ||
+            fail "cannot tell the version of Ekiden from: $("$1" --version)"
+        return
+    fi
+    for release in 'port-forward 12 0.4.0' 'route 11 0.3.0' 'secret 10 0.2.0' 'app 1 0.1.0'; do
+        ! "$1" help "${release%% *}" >/dev/null 2>&1 || break
+    done
+    echo "${release#* }"
+}
+
+# check_format BINARY FORMAT: fails unless the binary can run a server in a cluster with this format version.
+check_format() {
+    new=$(identify "$1")
+    [ "${new% *}" -ge "$2" ] ||
+        fail "Ekiden ${new#* } supports format version ${new% *}, but the cluster uses $2, so its server would not start;" \
+            "install a newer version, or go back by restoring a backup"
+}
+
+# check_not_older BINARY INSTALLED
+check_not_older() {
+    new=$(identify "$1")
+    old=$(identify "$2")
+    [ "$(printf '%s\n' "$old" "$new" | sort -V | tail -n 1)" = "$new" ] ||
+        fail "Ekiden ${old#* } (format version ${old% *}) is installed, which is newer than ${new#* }" \
+            "(format version ${new% *}); see \`ekiden cluster upgrade --allow-downgrade\`"
+}
+
+# check_package SHA256 [downgrade] [FORMAT]: fails unless the package is intact, can replace what is installed, and
+# supports the format version.
 check_package() {
     [ "$(checksum $upload)" = "$1" ] || fail "the package has the SHA-256 $(checksum $upload), not $1"
     binary=$upload
@@ -43,18 +75,16 @@ check_package() {
         has dpkg-deb || fail "this system cannot install a Debian package; pass the binary with --package"
         [ ! -e /usr/local/bin/ekiden ] || fail "Ekiden is installed as a binary; pass a binary with --package"
         binary=$upload.binary
+        trap 'rm -f $upload.binary' EXIT
         dpkg-deb --fsys-tarfile $upload | tar -xO ./usr/bin/ekiden >$binary || fail "the package does not contain Ekiden"
     else
         ! is_packaged || fail "Ekiden is installed from a Debian package; pass one with --package"
     fi
     chmod 755 $binary
     version=$($binary --version 2>&1) || fail "the package does not run on this system: $version"
-    rm -f $upload.binary
     [ "${version%% *}" = ekiden ] || fail "the package does not contain Ekiden"
-    has ekiden && [ -z "${2:-}" ] || return 0
-    installed=$(ekiden --version)
-    [ "$(printf '%s\n' "$installed" "$version" | sort -V | tail -n 1)" = "$version" ] ||
-        fail "$installed is installed, which is newer than $version; see \`ekiden cluster upgrade --allow-downgrade\`"
+    [ -z "${3:-}" ] || check_format $binary "$3"
+    ! has ekiden || [ -n "${2:-}" ] || check_not_older $binary ekiden
 }
 
 # install_package SHA256: installs the package that `check_package` has accepted.

@@ -275,6 +275,7 @@ impl User {
             stdout_is_terminal: self.terminal,
             stderr_is_terminal: self.terminal,
             no_color: true,
+            commit: Some("1a2b3c4d"),
             user: self.name.clone(),
             ci: !self.terminal,
             dir: self.dir.clone(),

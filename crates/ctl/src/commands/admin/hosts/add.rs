@@ -72,6 +72,9 @@ impl Add {
         let promotions =
             promoted.iter().zip(&promoted_hosts).map(|(machine, host)| Assignment::promotion(machine, host));
         let promotions = promotions.collect::<Result<Vec<_>>>()?;
+        let format_version = inventory::format_version(session).await?;
+        let checked = plan.iter().chain(&promotions).map(|assignment| assignment.check_installed(format_version));
+        host::on_all(checked).await.map_err(host::unchanged)?;
         setup::print_plan(session, &plan, self.dry_run)?;
         for promotion in &promotions {
             session.note(&format!("{} also gets a server, so that the cluster has three", promotion.name()));
@@ -82,7 +85,7 @@ impl Add {
         session.confirm(&format!("Add {}?", text::count(hosts.len(), "host")))?;
         let seed = Seed::running(&server);
         let added = async {
-            setup::install(session, &plan).await?;
+            setup::install(session, &plan, Some(format_version)).await?;
             for server in plan.iter().filter(|it| it.roles.is_server).chain(&promotions) {
                 // A repeated run does not see that an existing node became a server, so the URL is saved first.
                 context::update_servers(session, &[server.url()], &[])?;

@@ -90,7 +90,7 @@ impl Create {
         let is_first = |it: &&Assignment<'_>| first.is_some_and(|host| host.facts.name == it.name());
         let first = plan.iter().find(is_first).unwrap_or(&plan[0]);
         let formed = async {
-            setup::install(session, &plan).await?;
+            setup::install(session, &plan, None).await?;
             self.bootstrap(session, &plan, first, &settings, &names).await?;
             add_acme(session, &lacks_acme, &settings).await?;
             let seed = Seed::new(first.host, &first.address);

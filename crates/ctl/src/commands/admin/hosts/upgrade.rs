@@ -29,7 +29,7 @@ pub struct Upgrade {
     package: PackageOptions,
     #[command(flatten)]
     access: SshOptions,
-    /// Install the package even if it is an earlier version
+    /// Install the package even if it is an earlier version, provided that it supports the cluster's format version
     #[arg(long)]
     allow_downgrade: bool,
     /// Check the hosts and show the order, without changing anything
@@ -86,8 +86,13 @@ impl Upgrade {
             session.confirm(&format!("Upgrade {}?", text::count(pending.len(), "host")))?;
             session.note("sending the package");
         }
+        let format_version = inventory::format_version(session).await?;
         let uploads = steps.iter().filter(|it| !it.package.is_installed_on(&it.host.facts));
-        let sent = on_all(uploads.map(|it| it.package.send(it.host, self.allow_downgrade))).await;
+        let sent = on_all(uploads.map(|step| {
+            let required = step.machine.member.is_some().then_some(format_version);
+            step.package.send(step.host, self.allow_downgrade, required)
+        }))
+        .await;
         sent.map_err(|error| error.detail("nothing was installed"))?;
         for step in &steps {
             let stopped = format!("the upgrade stopped at {}, and changed no later host", step.machine.name);

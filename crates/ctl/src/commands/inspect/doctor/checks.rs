@@ -6,6 +6,7 @@ use crate::commands::apps::cert;
 use crate::commands::apps::data::backups::problems;
 use crate::follow::declines_everywhere;
 use crate::text;
+use crate::version::Build;
 use serde::Serialize;
 use std::collections::BTreeSet;
 use wire::v2::QueueItem;
@@ -53,7 +54,9 @@ pub(super) struct ClusterData {
     /// The results of the local checks.
     pub(super) machine: Vec<(&'static str, Result<String, String>)>,
     /// The CLI's version.
-    pub(super) version: String,
+    pub(super) version: Build,
+    /// The format version that the cluster writes.
+    pub(super) format_version: Option<u32>,
     /// The local time when the servers were queried.
     pub(super) now_ms: u64,
 }
@@ -113,7 +116,7 @@ impl Check {
     }
 
     /// Returns the problems, or a passing result with the message `well`.
-    fn or(self, well: impl Into<String>) -> Vec<Finding> {
+    pub(super) fn or(self, well: impl Into<String>) -> Vec<Finding> {
         if !self.findings.is_empty() {
             return self.findings;
         }
@@ -206,7 +209,7 @@ pub(super) fn run_checks(seen: &ClusterData) -> Vec<Finding> {
     if let Some(it) = &seen.members {
         all.extend([members(it), clocks(it, seen.now_ms), disks(it)].concat());
         all.extend(backups(it, seen.now_ms));
-        all.extend(versions(it, seen));
+        all.extend(super::versions::versions(it, seen));
     }
     if let Some(it) = &seen.nodes {
         all.extend([nodes(it, seen.breaker.as_ref()), super::hosts::hosts(it), orphans(it)].concat());
@@ -380,34 +383,6 @@ fn backups(members: &[v3::Member], now_ms: u64) -> Vec<Finding> {
         );
     }
     check.or(format!("enabled on {}", if n == 1 { "1 server" } else { "several servers" }))
-}
-
-fn versions(members: &[v3::Member], seen: &ClusterData) -> Vec<Finding> {
-    let mut check = Check::new("versions");
-    let of_members: BTreeSet<&str> = states(members).map(|it| it.1.version.as_str()).collect();
-    let listed = |it: &BTreeSet<&str>| it.iter().copied().collect::<Vec<_>>().join(", ");
-    if of_members.len() > 1 {
-        check.add(
-            Severity::Odd,
-            format!("servers run different versions: {}", listed(&of_members)),
-            "finish the upgrade",
-        );
-    }
-    let Some(newest) = of_members.last() else { return Vec::new() };
-    if !of_members.contains(&*seen.version) {
-        let what = format!("the CLI is version {}, but the cluster is {newest}", seen.version);
-        check.add(Severity::Odd, what, "use the CLI version that matches the cluster");
-    }
-    let other = |it: &&v3::Node| it.versions.get("agent").is_some_and(|it| !of_members.contains(&**it));
-    for it in seen.nodes.iter().flatten().filter(other) {
-        let what = format!("the agent on {} is version {}, but the cluster is {newest}", it.name, it.versions["agent"]);
-        check.add(
-            Severity::Odd,
-            what,
-            "install the new binary there and restart the agent; its containers keep running",
-        );
-    }
-    check.or(format!("all on {newest}"))
 }
 
 fn nodes(nodes: &[v3::Node], breaker: Option<&v3::Breaker>) -> Vec<Finding> {
@@ -609,7 +584,7 @@ mod tests {
             apps: Vec::new(),
             unchecked: Vec::new(),
             machine: vec![("docker", Ok("answers".to_owned()))],
-            version: "1.0.0".to_owned(),
+            version: Build::reported("1.0.0", None, None),
             now_ms: NOW_MS,
             ..ClusterData::default()
         }
@@ -728,7 +703,10 @@ mod tests {
                 |it| it.members.as_mut().unwrap()[0].state.as_mut().unwrap().backup = None,
                 &["! backups: no backups are configured: losing all servers would lose the cluster state"],
             ),
-            (|it| it.version = "2.0.0".to_owned(), &["! versions: the CLI is version 2.0.0, but the cluster is 1.0.0"]),
+            (
+                |it| it.version = Build::reported("2.0.0", None, None),
+                &["! versions: the CLI is version 2.0.0, but the cluster is 1.0.0"],
+            ),
             (
                 |it| {
                     let away = Some("Docker does not answer");
