@@ -12,6 +12,7 @@ use model::gateway::{NameMode, ZONE_BRIDGE_PREFIX, is_docker_bridge};
 use model::protocol::Assignment;
 use model::{ClusterId, Network, PathId};
 use std::collections::{BTreeSet, HashMap};
+use std::net::Ipv4Addr;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
@@ -162,7 +163,7 @@ impl Docker {
         let of_docker = networks.into_iter().filter_map(|network| network.ipam?.config).flatten();
         taken.extend(of_docker.filter_map(|config| config.subnet?.parse::<Ipv4Net>().ok()));
         let pools = &self.inner.place.network.bridge_subnets;
-        let free = subnets::free(pools, &taken, bridge.hash);
+        let free = subnets::free(pools, &taken, &self.known_peers().await, bridge.hash);
         if free.is_empty() && !pools.is_empty() {
             tracing::warn!("routes or networks cover all of docker.bridge_subnets; using Docker's address pools");
         }
@@ -175,7 +176,7 @@ impl Docker {
             let request = bridge.request(self.inner.place.agent, subnet, template.clone());
             match self.call("create-network", WRITE_DEADLINE, |it| it.create_network(request)).await {
                 Ok(_) => {
-                    tracing::info!(network = bridge.name, zone = %bridge.zone, "created Docker network");
+                    tracing::info!(network = bridge.name, zone = %bridge.zone, ?subnet, "created Docker network");
                     return Ok(in_use);
                 }
                 Err(Error::Refused { message, .. }) => problem = message,
@@ -186,6 +187,20 @@ impl Docker {
             status: 500,
             message: format!("cannot create a network for '{}': {problem}", bridge.zone),
         })
+    }
+
+    /// Returns the addresses that the node is known to use, which a bridge must not hide.
+    async fn known_peers(&self) -> Vec<Ipv4Addr> {
+        let read = |path| async move { tokio::fs::read_to_string(path).await.unwrap_or_default() };
+        // In some clouds, the node's own address is a /32 without a route to its network.
+        let mut peers = subnets::listed(&self.inner.place.address);
+        for path in ["/etc/hosts", "/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"] {
+            peers.extend(subnets::listed(&read(path).await));
+        }
+        for path in ["/proc/self/net/tcp", "/proc/self/net/tcp6"] {
+            peers.extend(subnets::connected(&read(path).await));
+        }
+        peers
     }
 
     /// Starts removing unused bridges in the background, if that is due.
