@@ -1,6 +1,6 @@
 //! Encodes and decodes the cluster state in a [`snapshot_file`].
 
-pub use snapshot_file::{SnapshotError, SnapshotHeader, cluster_id, summarize, write_atomically};
+pub use snapshot_file::{SnapshotError, SnapshotHeader, cluster_id, for_early_clis, summarize, write_atomically};
 
 use cluster::{State, Timestamp};
 use snapshot_file::Unpacked;
@@ -85,6 +85,16 @@ mod tests {
         let read = read(&bytes).unwrap();
         assert_eq!(read.state, cluster::testing::cluster_of(300));
         assert_eq!((read.head.index, &*read.head.cluster, read.state.n_nodes()), (301, "prod", 300));
+    }
+
+    #[test]
+    fn file_for_early_clis_keeps_its_state_and_format_version() {
+        let Unpacked { head, state } = snapshot_file::unpack(&snapshot()).unwrap();
+        let head = SnapshotHeader { format_version: 13, ..head };
+        let bytes = for_early_clis(&snapshot_file::pack(&head, &state)).unwrap();
+        assert!(String::from_utf8_lossy(&bytes).contains("\nlevel: 10\n"));
+        let unpacked = snapshot_file::unpack(&bytes).unwrap();
+        assert_eq!((unpacked.head, unpacked.state), (head, state));
     }
 
     #[test]

@@ -39,6 +39,8 @@ const MAGIC: &str = "Ekiden snapshot ";
 const FORMAT: &str = "1";
 /// Maximum header size. A cluster name has at most 63 characters.
 const HEADER_BYTES_MAX: usize = 1024;
+/// The format version of 0.2.0, the first release with snapshots.
+const FIRST_READER_FORMAT: u32 = 10;
 /// Prefix of temporary files.
 const TEMP_PREFIX: &str = ".unfinished-";
 
@@ -123,6 +125,15 @@ pub fn pack(head: &SnapshotHeader, state: &[u8]) -> Vec<u8> {
     [text.into_bytes(), body].concat()
 }
 
+/// Rewrites the header of a file from [`pack`] for the CLIs up to 0.4.0, which refuse to save a file whose `level` is
+/// above their own. The real format version moves to `requires`, which they ignore. The state is unchanged.
+pub fn for_early_clis(bytes: &[u8]) -> Option<Vec<u8>> {
+    let end = bytes.windows(2).position(|pair| pair == b"\n\n")?;
+    let (text, body) = (std::str::from_utf8(&bytes[..end]).ok()?.rsplit_once("sha256: ")?.0, &bytes[end + 2..]);
+    let text = text.replacen("\nlevel: ", &format!("\nlevel: {FIRST_READER_FORMAT}\nrequires: "), 1);
+    Some([format!("{text}sha256: {}\n\n", checksum(&text, body)).as_bytes(), body].concat())
+}
+
 /// Returns the ID of the cluster that wrote a file, or `None` if the file has no header. Reads only the header.
 ///
 /// # Errors
@@ -162,7 +173,7 @@ pub fn unpack(bytes: &[u8]) -> Result<Unpacked, SnapshotError> {
     if output != checksum(text, body) {
         return Err(SnapshotError::Corrupt);
     }
-    let format_version = field("level")?.parse().map_err(|_| SnapshotError::Corrupt)?;
+    let format_version = field("requires").or_else(|_| field("level"))?.parse().map_err(|_| SnapshotError::Corrupt)?;
     let version = field("version")?;
     if format_version > FORMAT_VERSION {
         return Err(SnapshotError::FormatVersion { format_version, version });

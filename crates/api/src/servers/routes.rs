@@ -181,7 +181,7 @@ const MEMBER_REMOVE: Action = Action {
 const SNAPSHOT_GET: Action = Action {
     endpoint: Endpoint::SnapshotGet,
     access: Access::ClusterWide(Role::Admin),
-    handler: |api, _| Box::pin(info::snapshot(api)),
+    handler: |api, request| Box::pin(info::snapshot(api, request)),
     describe: || {
         endpoint_spec("Returns a snapshot of the cluster state for backup and restore")
             .response_with_content(200, "The snapshot.", &[("application/octet-stream", Schema::Text)])
