@@ -66,7 +66,7 @@ pub use report::{FileError, diagnostics_error, in_file_terms};
 pub use schema::schema;
 pub use services::{Declaration, Templates};
 pub use settings::key_path;
-pub use shorten::{build_app_file, export, in_order, shorten, size, to_yaml};
+pub use shorten::{build_app_file, build_app_file_as, export, export_as, in_order, shorten, size, to_yaml};
 pub use sources::BuildSources;
 pub use tree::{Data, Field, Node, Position, aliased_values, parse};
 pub use units::{mebibytes, time};

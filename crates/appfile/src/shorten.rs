@@ -67,6 +67,15 @@ const UNPRUNED_FIELDS: [&str; 3] = ["args", "env", "labels"];
 ///
 /// Fails if the definition is invalid.
 pub fn export(definition: &Fields) -> Result<Fields, Problems> {
+    export_as(definition, Version::V2)
+}
+
+/// Converts a definition to an entry for [`build_app_file_as`] with the same version.
+///
+/// # Errors
+///
+/// Fails if the definition is invalid.
+pub fn export_as(definition: &Fields, version: Version) -> Result<Fields, Problems> {
     // The files need no shortening, which would copy them for each field, and may still name their sources.
     let mut app = definition.clone();
     let mut files = app.shift_remove(crate::files::KEY);
@@ -75,9 +84,27 @@ pub fn export(definition: &Fields) -> Result<Fields, Problems> {
             *file = source.clone();
         }
     }
-    let mut app = upgrade_app(shorten(&app)?);
+    let mut app = match version {
+        Version::V1 => shorten_without_newer_keys(&app)?,
+        Version::V2 => upgrade_app(shorten(&app)?),
+    };
     app.extend(files.map(|files| (crate::files::KEY.to_owned(), files)));
     Ok(in_order(app))
+}
+
+/// Like [`shorten`], but keeps as labels the settings that version 2 and the Compose import add by default. The CLI of
+/// 0.3.0 has no keys for them.
+fn shorten_without_newer_keys(definition: &Fields) -> Result<Fields, Problems> {
+    let declared = &wire::settings::AppSettings::DECLARED;
+    let names = [declared.runtime_env.label, declared.seeded_volumes.label, declared.require_service_names.label];
+    let mut app = definition.clone();
+    let kept: Fields =
+        names.iter().filter_map(|name| app.get_mut("labels")?.as_object_mut()?.shift_remove_entry(*name)).collect();
+    let mut app = shorten(&app)?;
+    for (name, value) in kept {
+        app.entry("labels").or_insert(Value::Null)[name] = value;
+    }
+    Ok(app)
 }
 
 /// Converts a definition to the short forms of version 1, keeping its ID.
@@ -477,6 +504,11 @@ impl Serialize for YamlValue<'_> {
 
 /// Builds an app file from exported apps. If they share a group, it becomes the project.
 pub fn build_app_file(apps: Vec<(String, Fields)>) -> Value {
+    build_app_file_as(apps, Version::V2)
+}
+
+/// Like [`build_app_file`], for any version. A file of version 1 has no `version` key.
+pub fn build_app_file_as(apps: Vec<(String, Fields)>, version: Version) -> Value {
     let group = |id: &str| id.rsplit_once('/').map(|it| it.0.to_owned()).unwrap_or_default();
     let first = apps.first().map(|it| group(&it.0)).unwrap_or_default();
     let is_project = !first.is_empty() && apps.iter().all(|it| group(&it.0) == first);
@@ -486,9 +518,10 @@ pub fn build_app_file(apps: Vec<(String, Fields)>) -> Value {
         (name, Value::Object(app))
     });
     let apps: Fields = named.collect();
+    let mut file = if version == Version::V1 { json!({}) } else { json!({ "version": 2 }) };
     if is_project {
-        json!({ "version": 2, "project": first.trim_start_matches('/'), "apps": apps })
-    } else {
-        json!({ "version": 2, "apps": apps })
+        file["project"] = first.trim_start_matches('/').into();
     }
+    file["apps"] = apps.into();
+    file
 }

@@ -1,5 +1,6 @@
 //! Finds and reads app files, directories of them, and project templates.
 
+pub(crate) mod compat;
 pub(crate) mod deploy_request;
 pub(crate) mod directory;
 pub(crate) mod edit;

@@ -129,7 +129,7 @@ fn cluster() -> FakeServer {
     let nodes = ["a", "b", "c"].map(node);
     FakeServer::new()
         .on("GET /v3/session", 200, json!({ "needsToken": true, "role": "admin", "scope": "/" }))
-        .on("GET /v3/members", 200, json!({ "members": members }))
+        .on("GET /v3/members", 200, json!({ "members": members, "formatVersion": 13 }))
         .on("GET /v3/nodes", 200, json!({ "nodes": nodes, "breaker": wire::v3::Breaker::default() }))
         .on("GET /v3/gateways", 200, json!({ "gateways": [] }))
         .on("GET /v3/apps", 200, json!(wire::v3::AppSummaryList::default()))
@@ -143,6 +143,15 @@ async fn upgrade_stops_at_the_first_problem() {
     assert!(seen.contains("b is upgraded") && seen.contains("the upgrade stopped at c"), "{seen}");
     assert!(seen.ends_with("-- exit 1\n"), "{seen}");
     assert_eq!(hosts.callers("install_package"), ["b", "c"]);
+}
+
+#[tokio::test]
+async fn allowed_downgrade_still_needs_the_format_version_of_the_cluster() {
+    let hosts = Hosts::new(&["a", "b", "c"].map(|name| (name, "role=server\nrole=agent")));
+    hosts.write("c.fails", "check_package");
+    let seen = hosts.run(cluster().url(), "cluster upgrade --allow-downgrade").await;
+    assert!(seen.contains("nothing was installed") && hosts.callers("install_package").is_empty(), "{seen}");
+    assert!(fs::read_to_string(hosts.dir.path().join("a.checked")).unwrap().ends_with(" downgrade 13\n"));
 }
 
 #[tokio::test]

@@ -7,6 +7,7 @@ mod migration_plan;
 use crate::client::session::Session;
 use crate::commands::change::{self, Wait};
 use crate::error::{Error, Kind, Result};
+use crate::manifest::compat::Compat;
 use crate::text;
 use clap::Args;
 use marathon::Marathon;
@@ -22,6 +23,8 @@ pub struct Migrate {
     /// Migrate only this group, app or pod
     #[arg(long, value_name = "ID", value_parser = text::id)]
     group: Option<String>,
+    #[command(flatten)]
+    compat: Compat,
     /// Create everything with 0 instances, to start later with `ekiden app scale`
     #[arg(long)]
     suspended: bool,
@@ -61,7 +64,7 @@ impl Migrate {
             }
         }
         if let Some(dir) = &self.to_dir {
-            files::write(session, dir, &services)?;
+            files::write(session, dir, &services, self.compat.file_version())?;
             return fail_if_rejected(services.iter().filter(|it| !it.errors.is_empty()).count());
         }
         let mut outlook = MigrationPlan::build(session, services, self).await?;

@@ -2,6 +2,7 @@
 
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
+use crate::manifest::compat::Compat;
 use crate::manifest::file::{self, AppFileOptions, Source};
 use crate::manifest::service_templates;
 use crate::output::table::Tone;
@@ -25,6 +26,8 @@ pub struct Convert {
     write: bool,
     #[command(flatten)]
     reading: AppFileOptions,
+    #[command(flatten)]
+    compat: Compat,
 }
 
 /// The target format.
@@ -41,7 +44,7 @@ const AFTER_HELP: &str = "\
 The output deploys the same apps as the input.
 
 An app file without `version` keeps its comments and environments, and gets the earlier defaults written out; delete \
-those that you do not need. For any other input, and with --env or --image, each app is written in full, without the \
+those that you do not need. For any other input, and with --env, --image or --compat 0.3, each app is written in full, without the \
 fields that have their default value.
 
   ekiden convert ekiden.yaml --write
@@ -63,7 +66,12 @@ impl Convert {
             }
             return session.json(&source.json());
         }
-        let is_whole = self.reading.env.is_none() && self.reading.images.is_empty();
+        let version = self.compat.file_version();
+        if self.write && version == Version::V1 {
+            let error = Error::new(Kind::Usage, "--write upgrades a file to version 2, which 0.3 cannot read");
+            return Err(error.hint("remove `--write` to print a file for 0.3, or pass `--compat 0.4` to upgrade"));
+        }
+        let is_whole = version == Version::V2 && self.reading.env.is_none() && self.reading.images.is_empty();
         match if is_whole { self.upgraded(session, &source) } else { Ok(None) } {
             upgraded if self.write => return self.replace_file(session, &source, upgraded?),
             Ok(Some(text)) => return session.data(&text),
@@ -76,7 +84,7 @@ impl Convert {
         let mut apps = Vec::new();
         for app in source.apps() {
             let Value::Object(definition) = app.definition.to_json() else { continue };
-            let mut short = appfile::export(&definition).map_err(|problems| {
+            let mut short = appfile::export_as(&definition, version).map_err(|problems| {
                 let violations = problems.details().into_iter();
                 let violations =
                     violations.flat_map(|it| it.errors.into_iter().map(move |error| (it.path.clone(), error)));
@@ -93,7 +101,7 @@ impl Convert {
             }
             apps.push((app.id.clone(), short));
         }
-        let file = appfile::to_yaml(&appfile::build_app_file(apps));
+        let file = appfile::to_yaml(&appfile::build_app_file_as(apps, version));
         session.data(&file)
     }
 

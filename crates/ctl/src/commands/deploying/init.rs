@@ -12,6 +12,7 @@ mod template;
 
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
+use crate::manifest::compat::Compat;
 use crate::manifest::file;
 use crate::text;
 use appfile::compose::relative_path;
@@ -49,6 +50,8 @@ pub struct Init {
     /// Overwrite the app file, or a template's files
     #[arg(long)]
     force: bool,
+    #[command(flatten)]
+    compat: Compat,
 }
 
 const AFTER_HELP: &str = "\

@@ -6,11 +6,12 @@ use crate::error::{Error, Kind, Result};
 use crate::manifest::file;
 use crate::output::table::Tone;
 use crate::text;
+use appfile::Version;
 use serde_json::Value;
 use std::path::{Component, Path, PathBuf};
 
 /// Writes the files to an empty directory. Rejected definitions stay in Marathon's format, for the user to fix.
-pub(super) fn write(session: &mut Session<'_>, dir: &str, services: &[Service]) -> Result<()> {
+pub(super) fn write(session: &mut Session<'_>, dir: &str, services: &[Service], version: Version) -> Result<()> {
     let root = session.path(dir);
     let failed = |err: std::io::Error| Error::new(Kind::Unexpected, format!("cannot write to {dir}: {err}"));
     std::fs::create_dir_all(&root).map_err(failed)?;
@@ -19,7 +20,7 @@ pub(super) fn write(session: &mut Session<'_>, dir: &str, services: &[Service]) 
         return Err(err.hint("use a new or empty directory"));
     }
     for it in services {
-        let (ending, text) = content(it);
+        let (ending, text) = content(it, version);
         let path = root.join(name(&it.id, ending)?);
         std::fs::create_dir_all(path.parent().unwrap_or(&root)).map_err(failed)?;
         file::write(&path, &text)?;
@@ -34,13 +35,14 @@ pub(super) fn write(session: &mut Session<'_>, dir: &str, services: &[Service]) 
     Ok(())
 }
 
-fn content(it: &Service) -> (&'static str, String) {
-    let short = if it.is_pod || !it.errors.is_empty() { None } else { appfile::export(&it.definition).ok() };
+fn content(it: &Service, version: Version) -> (&'static str, String) {
+    let short =
+        if it.is_pod || !it.errors.is_empty() { None } else { appfile::export_as(&it.definition, version).ok() };
     let Some(short) = short else {
         let json = Value::Object(it.definition.clone());
         return (if it.is_pod { ".pod.json" } else { ".json" }, format!("{json:#}\n"));
     };
-    (".yaml", appfile::to_yaml(&appfile::build_app_file(vec![(it.id.clone(), short)])))
+    (".yaml", appfile::to_yaml(&appfile::build_app_file_as(vec![(it.id.clone(), short)], version)))
 }
 
 /// Returns a relative path such as `pay/api.yaml`. The ID is untrusted, so it must not escape the directory.

@@ -5,6 +5,8 @@ use crate::manifest::edit::scalar;
 /// Everything that a starter app file contains.
 #[derive(Clone, Debug, Default)]
 pub(super) struct AppFile {
+    /// Whether the file has no `version`, and so sets the defaults of version 2 that an app needs.
+    pub(super) is_unversioned: bool,
     /// `None` for an app at the top level.
     pub(super) project: Option<String>,
     /// The image, or else `context` is built.
@@ -45,12 +47,14 @@ pub(super) enum Health {
 
 const HEAD: &str = "\
 # An Ekiden app file. Deploy it with `ekiden deploy --wait`. `ekiden help app-file` describes the keys.
-version: 2
 ";
 
 impl AppFile {
     pub(super) fn text(&self) -> String {
         let mut text = HEAD.to_owned();
+        if !self.is_unversioned {
+            add(&mut text, 0, "version: 2");
+        }
         if let Some(project) = &self.project {
             add(&mut text, 0, "# The group that contains this project's apps, databases and secrets.");
             add(&mut text, 0, &format!("project: {}", scalar(project)));
@@ -67,7 +71,7 @@ impl AppFile {
             if is_alone {
                 self.source(&mut text, 4);
             }
-            app.write(&mut text);
+            app.write(&mut text, self.is_unversioned);
             if let Some(release) = self.release.as_ref().filter(|_| index == 0) {
                 add(&mut text, 4, "# Runs before each new version starts, and must succeed.");
                 add(&mut text, 4, &format!("release: {}", scalar(release)));
@@ -86,6 +90,9 @@ impl AppFile {
         } else {
             line("# `ekiden deploy` builds the Dockerfile in this directory, and uploads the image to the cluster.");
             line(&format!("build: {}", scalar(&self.context)));
+        }
+        if self.is_unversioned {
+            line("cpus: 0.1");
         }
         line("# The memory limit of each instance. `ekiden top` shows the actual usage.");
         line(&format!("mem: {}", self.mem));
@@ -119,14 +126,18 @@ impl AppFile {
 }
 
 impl App {
-    fn write(&self, text: &mut String) {
+    fn write(&self, text: &mut String, is_unversioned: bool) {
         let mut line = |line: &str| add(text, 4, line);
         if let Some(run) = &self.run {
             line(&format!("run: {}", scalar(run)));
         }
         line(&format!("instances: {}", self.instances));
         let Some(port) = self.port else { return };
-        line("# The port that the app listens on, which is also passed in PORT.");
+        line(if is_unversioned {
+            "# The port that the app listens on."
+        } else {
+            "# The port that the app listens on, which is also passed in PORT."
+        });
         if self.is_published {
             line(&format!(
                 "ports: {{ http: {{ port: {port}, host: 0 }} }}  # `host: 0` publishes it on a free port of the node."
@@ -142,12 +153,13 @@ impl App {
             line(&format!("ingress: {host}"));
         }
         line("# An instance gets requests while this check passes.");
+        let timing = if is_unversioned { ", interval: 10s" } else { "" };
         line(&match &self.health {
             Health::Port => {
-                "health: { tcp: http }  # Better, if the app has such a path: `health: /healthz`".to_owned()
+                format!("health: {{ tcp: http{timing} }}  # Better, if the app has such a path: `health: /healthz`")
             }
-            Health::Path(path) => format!("health: {{ http: {} }}", scalar(path)),
-            Health::Command(command) => format!("health: {{ command: {} }}", scalar(command)),
+            Health::Path(path) => format!("health: {{ http: {}{timing} }}", scalar(path)),
+            Health::Command(command) => format!("health: {{ command: {}{timing} }}", scalar(command)),
         });
     }
 }

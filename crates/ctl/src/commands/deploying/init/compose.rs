@@ -27,7 +27,7 @@ impl Compose {
         let project =
             ComposeProject { file: from, name: init.name.as_deref(), app_file: &init.file, options: &self.options };
         let import = project.load(session)?;
-        if !self.skip_unsupported {
+        if !self.skip_unsupported && !init.compat.is_0_3() {
             check(from, &import)?;
         }
         let is_written = init.save(session, &import.text)?;

@@ -38,6 +38,8 @@ struct Project {
     has_dockerfile: bool,
     /// `None` for an image, and for the user's own Dockerfile.
     stack: Option<Stack>,
+    /// Why there is neither an image nor a way to build one. The app file then gets a placeholder.
+    obstacle: Option<Error>,
 }
 
 /// Where the apps go.
@@ -72,9 +74,12 @@ impl StarterOptions {
             Ok(()) => None,
             Err(err) => Some(app_without_dockerfile(init, session).filter(|_| !self.is_customized()).ok_or(err)?),
         };
-        let project = self.inspect(session, procfile)?;
+        let mut project = self.inspect(init, session, procfile)?;
+        if let Some(obstacle) = project.obstacle.take_if(|_| kept.is_some() || procfile.is_some()) {
+            return Err(obstacle);
+        }
         let mut notes = project.stack.as_ref().map(|it| it.notes.clone()).unwrap_or_default();
-        let app_file = self.app_file(&project, self.names(init, session)?, init, session, &mut notes);
+        let app_file = self.app_file(&project, self.names(init, &project, session)?, init, session, &mut notes);
         let mut files = Vec::new();
         if let (Some(stack), Some(first)) =
             (project.stack.as_ref().filter(|_| !project.has_dockerfile), app_file.apps.first())
@@ -84,8 +89,14 @@ impl StarterOptions {
             let port = kept.as_ref().and_then(container_port).or(first.port).unwrap_or(stack.port);
             let text = stack.dockerfile(&command.unwrap_or_default(), port)?;
             files.push(("Dockerfile", text));
-        } else if self.image.is_none() && dockerignore::exposes_env_file(session)? {
+        } else if app_file.image.is_none() && dockerignore::exposes_env_file(session)? {
             notes.push("the Dockerfile can copy .env into the image; add `.env` to .dockerignore".to_owned());
+        }
+        if let Some(obstacle) = &project.obstacle {
+            let warning = format!("the image is a placeholder: {}", obstacle.message);
+            session.note_toned("warning: ", Tone::Busy, &warning);
+            obstacle.details.iter().for_each(|detail| session.note(&format!("  {detail}")));
+            obstacle.hint.iter().for_each(|hint| session.note(&format!("  hint: {hint}")));
         }
         if kept.is_none() && !init.save(session, &app_file.text())? {
             for (name, text) in files {
@@ -105,6 +116,10 @@ impl StarterOptions {
             session.note(&format!("kept {}; deploy it with `{}`", init.file, init.deploy_command()));
             return Ok(());
         }
+        if project.obstacle.is_some() {
+            session.note(&format!("wrote {}; set its `image`, or follow the hint and add `--force`", init.file));
+            return Ok(());
+        }
         session.note(&format!("wrote {}; deploy it with `{}`", init.file, init.deploy_command()));
         for note in notes {
             session.note_toned("! ", Tone::Busy, &note);
@@ -113,9 +128,10 @@ impl StarterOptions {
         Ok(())
     }
 
-    fn inspect(&self, session: &Session<'_>, named: Option<&str>) -> Result<Project> {
+    fn inspect(&self, init: &Init, session: &Session<'_>, named: Option<&str>) -> Result<Project> {
         // A Procfile describes the source in this directory, which an image may have nothing to do with.
-        let found = (self.image.is_none() && session.path("Procfile").is_file()).then_some("Procfile");
+        let reads_source = self.image.is_none() && !init.compat.is_0_3();
+        let found = (reads_source && session.path("Procfile").is_file()).then_some("Procfile");
         let procfile = match named.or(found) {
             Some(name) => {
                 let text = file::read_file(session, name)?;
@@ -129,29 +145,40 @@ impl StarterOptions {
             let bytes = File::open(session.path("Dockerfile")).and_then(input::read);
             text = input::decode(&bytes.map_err(|err| file::unreadable("Dockerfile", &err))?).text;
         }
-        let mut project = Project { procfile, dockerfile: Dockerfile::read(&text), has_dockerfile, stack: None };
-        if self.image.is_none() && (!has_dockerfile || text.starts_with(GENERATED)) {
+        let mut project =
+            Project { procfile, dockerfile: Dockerfile::read(&text), has_dockerfile, stack: None, obstacle: None };
+        if reads_source && (!has_dockerfile || text.starts_with(GENERATED)) {
             project.stack = Stack::detect(&Tree(session.path(".")), &project.procfile)?;
         }
         let is_buildable = has_dockerfile || self.image.is_some();
         match &project.stack {
             Some(stack) if stack.is_static => project.procfile = Procfile::default(),
             _ if is_buildable => {}
-            None => return Err(unknown_project(session)),
+            None if !reads_source => {
+                let error = Error::new(Kind::Usage, "this directory has no Dockerfile");
+                project.obstacle = Some(error.hint("add one, or pass `--image`"));
+            }
+            None => project.obstacle = Some(unknown_project(session)),
             Some(stack) if stack.web.is_none() && project.procfile.main_command().is_none() => {
                 let what = format!("cannot tell which command starts this {} project", stack.name);
                 let hint = "write it in a file named Procfile, as `web: COMMAND`, and make it listen on $PORT";
-                return Err(Error::new(Kind::Usage, what).hint(hint));
+                project.obstacle = Some(Error::new(Kind::Usage, what).hint(hint));
             }
             Some(_) => {}
+        }
+        if project.obstacle.is_some() {
+            (project.stack, project.procfile) = (None, Procfile::default());
         }
         Ok(project)
     }
 
-    fn names(&self, init: &Init, session: &Session<'_>) -> Result<Names> {
+    fn names(&self, init: &Init, project: &Project, session: &Session<'_>) -> Result<Names> {
+        // Scripts for 0.3.0 expect one app with the given name, and 0.4.0 never wrote a placeholder.
+        let names_app = init.compat.is_0_3() || project.obstacle.is_some();
         let id = match (&init.id, &init.name) {
-            (Some(id), _) if id.contains('/') || self.image.is_some() => text::app_id(id),
+            (Some(id), _) if names_app || id.contains('/') || self.image.is_some() => text::app_id(id),
             (Some(project), _) | (None, Some(project)) => format!("{}/", text::app_id(project)),
+            (None, None) if names_app => format!("/{}", app_name_from_dir(session, "")?),
             (None, None) => format!("/{}/", app_name_from_dir(session, "")?),
         };
         let (project, app) = id.rsplit_once('/').unwrap_or_default();
@@ -195,11 +222,16 @@ impl StarterOptions {
         let is_static = stack.is_some_and(|it| it.is_static);
         // A Procfile's author has decided whether a release migrates the database.
         let migration = stack.and_then(|it| it.release.clone()).filter(|_| procfile.main_command().is_none());
+        let placeholder = project.obstacle.as_ref().zip(apps.first());
+        let image =
+            self.image.clone().or_else(|| placeholder.map(|(_, app)| format!("registry.example/{}:1", app.name)));
+        let is_small = is_static || image.is_some() || init.compat.is_0_3();
         AppFile {
+            is_unversioned: init.compat.is_0_3(),
             project: names.project,
-            image: self.image.clone(),
+            image,
             context: init.working_dir_from_file(session),
-            mem: if is_static || self.image.is_some() { "128MiB" } else { "512MiB" },
+            mem: if is_small { "128MiB" } else { "512MiB" },
             has_init: !is_static && (stack.is_some() || procfile.main_command().is_some()),
             database: stack.and_then(|it| it.database).unwrap_or("postgres"),
             env: stack.and_then(|it| it.hosts_variable.clone()).map(|it| (it, names.host)).into_iter().collect(),
@@ -223,7 +255,7 @@ impl StarterOptions {
             instances: self.instances,
             port,
             // Scripts that name an app and its image look up its port on the node.
-            is_published: names.app.is_some() && self.image.is_some(),
+            is_published: names.app.is_some() && (self.image.is_some() || project.obstacle.is_some()),
             host: is_web.then(|| names.host.clone()),
             health,
         }

@@ -51,7 +51,7 @@ impl TemplateOptions {
             template: self.template.unwrap_or(Template::Backend),
             name,
             ci: self.ci.unwrap_or_default(),
-            has_project: true,
+            has_project: !init.compat.is_0_3(),
         };
         let mut files = render(&requested)?;
         files.insert(LOCK_FILE.to_owned(), lock(&requested, &files)?);

@@ -61,8 +61,8 @@ async fn a_dockerfile_is_never_overwritten() {
 #[tokio::test]
 async fn nothing_is_written_by_an_error_or_a_dry_run() {
     for (files, line, expect) in [
-        (&[("pom.xml", "")][..], "init", "hint: add a Dockerfile"),
-        (&[("requirements.txt", "")], "init", "as `web: COMMAND`"),
+        (&[("pom.xml", "")][..], "init --dry-run", "hint: add a Dockerfile"),
+        (&[("requirements.txt", "")], "init --dry-run", "as `web: COMMAND`"),
         (&[("package.json", "{")], "init", "package.json is not valid JSON"),
         (&[PACKAGE, ("Procfile", "node a.js")], "init", "Procfile:1"),
         (&[PACKAGE, ("ekiden.yaml", "")], "init", "ekiden.yaml already exists"),
@@ -91,4 +91,54 @@ async fn an_explicit_id_is_kept() {
         let seen = user.run("", "validate").await;
         assert!(seen.contains(&format!("1 app: {id}\n")), "{line}: {seen}");
     }
+}
+
+#[tokio::test]
+async fn project_that_cannot_be_built_gets_a_placeholder_and_a_warning() {
+    for files in [&[][..], &[("pom.xml", ""), ("Procfile", "web: java")], &[("requirements.txt", "")]] {
+        for (line, id) in [("init", "/my-blog"), ("init web --port 80", "/web")] {
+            let (_root, user) = user(files);
+            let seen = user.run("", line).await;
+            assert!(seen.contains("warning: the image is a placeholder") && seen.ends_with("-- exit 0\n"), "{seen}");
+            assert!(user.run("", "validate").await.contains(&format!("1 app: {id}\n")), "{line}");
+            assert_eq!(fs::read_dir(&user.dir).unwrap().count(), files.len() + 1);
+        }
+    }
+}
+
+#[tokio::test]
+async fn compat_selects_the_ids_and_file_version_of_a_release() {
+    for (line, ids) in [
+        ("init", ["/my-blog", "/my-blog/web"]),
+        ("init shop", ["/shop", "/shop/web"]),
+        ("init --image nginx", ["/my-blog", "/my-blog/web"]),
+        ("init --template worker --name shop --force", ["/shop", "/shop/worker"]),
+    ] {
+        for (release, id) in ["0.3", "0.4"].into_iter().zip(ids) {
+            let (_root, user) = user(&[("Dockerfile", "FROM scratch")]);
+            user.run("", &format!("{line} --compat {release}")).await;
+            let seen = user.run("", "validate").await;
+            assert!(seen.contains(&format!("1 app: {id}\n")), "{line}: {seen}");
+            assert_eq!(read(&user, "ekiden.yaml").contains("\nversion:"), release == "0.4", "{line}");
+        }
+    }
+    let (_root, user) = user(&[("compose.yaml", "services: { web: { image: nginx, gpus: all } }")]);
+    let seen = user.run("", "init --from compose.yaml --compat 0.3").await;
+    assert!(seen.contains("gpus was skipped") && seen.ends_with("-- exit 0\n"), "{seen}");
+}
+
+#[tokio::test]
+async fn file_converted_for_0_3_has_the_same_meaning_and_no_newer_key() {
+    let app = "image: nginx, ports: { http: 80 }, health: /, volumes: { data: { path: /data, size: 1GiB } }";
+    let (_root, user) = user(&[("new.yaml", &format!("version: 2\napps: {{ web: {{ {app} }} }}"))]);
+    let seen = user.run("", "convert new.yaml --compat 0.3").await;
+    let text = seen.strip_prefix("-- stdout\n").unwrap().strip_suffix("-- exit 0\n").unwrap();
+    assert!(["version:", "runtimeEnv:", "seed:"].iter().all(|key| !text.contains(key)), "{text}");
+    fs::write(user.dir.join("old.yaml"), text).unwrap();
+    let in_full = "--image nginx";
+    assert_eq!(
+        user.run("", &format!("convert old.yaml {in_full}")).await,
+        user.run("", &format!("convert new.yaml {in_full}")).await
+    );
+    assert!(user.run("", "convert old.yaml --write --compat 0.3").await.ends_with("-- exit 64\n"));
 }
