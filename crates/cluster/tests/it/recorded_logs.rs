@@ -53,7 +53,7 @@ fn released_format_versions_reach_the_recorded_states() {
         );
         format_versions.insert(state.format_version());
     }
-    assert_eq!(format_versions, [1, 10, 11].into());
+    assert_eq!(format_versions, [1, 10, 11, 12].into());
 }
 
 /// Replays the scripted logs of version 10 at `format_version`, and returns all encoded states.
