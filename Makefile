@@ -18,7 +18,9 @@ BUILD_TESTS := cargo test --workspace --locked --no-run
 BUILD_DEMO := CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=0 CARGO_PROFILE_DEV_DEBUG_ASSERTIONS=false \
 	cargo build --locked -p ekiden --config 'build.rustflags = ["-Copt-level=0"]'
 # The last release.
-FROM ?= 312b7a88
+FROM ?= 9c41bed3
+# The releases whose CLIs make upgrade tests, oldest first.
+RELEASES ?= 46e03b3 f92ec47 312b7a88 9c41bed3
 SEED ?= 1
 MINUTES ?= 5
 ROUNDS ?= 10
@@ -71,10 +73,9 @@ earlier: ## Build the last release, or a commit, for make upgrade: make earlier 
 	scripts/setup build libssl
 	scripts/earlier $(FROM)
 
-upgrade: build earlier ## Test a rolling upgrade under load from the last release, or from a commit: make upgrade FROM=COMMIT
-	scripts/setup docker busybox
-	before=$$(scripts/earlier $(FROM)) && EKIDEN_BEFORE=$$before EKIDEN_E2E=require \
-		scripts/with-docker cargo test --workspace --locked --test e2e -- upgrade:: --nocapture
+upgrade: build earlier ## Test an upgrade under load, and the released CLIs: make upgrade FROM=COMMIT RELEASES="COMMIT..."
+	scripts/setup lab docker busybox openssl restic
+	scripts/with-docker scripts/upgrade-test $(FROM) $(RELEASES)
 
 chaos: build ## Inject faults into a lab cluster and check that it recovers: make chaos MINUTES=5 SEED=1 STACK=1
 	scripts/setup build lab docker consul faketime
@@ -151,7 +152,7 @@ release: ## Build the binary, debug symbols, Debian package, container image, SB
 	scripts/release
 	scripts/dist
 
-deb: ## Build the Debian package, target/dist/ekiden_VERSION_ARCH.deb
+deb: ## Build the Debian package, target/dist/ekiden_VERSION-COMMIT_ARCH.deb
 	scripts/setup build package
 	scripts/ui
 	scripts/release

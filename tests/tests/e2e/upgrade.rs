@@ -3,6 +3,7 @@
 //! `EKIDEN_BEFORE` names the old binary, and `make upgrade` builds it. Without it, both binaries are the
 //! current one, which tests a rolling restart.
 
+mod released_clis;
 mod without_certificates;
 
 use crate::harness::cluster::{Cluster, Task};

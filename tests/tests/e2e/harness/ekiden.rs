@@ -143,7 +143,23 @@ pub(crate) fn run_cli(cluster: &Cluster, args: &[&str]) -> CliOutput {
 
 /// Runs a CLI command against a cluster in the directory `dir`.
 pub(crate) fn run_cli_in(cluster: &Cluster, dir: &Path, args: &[&str]) -> CliOutput {
-    let output = Command::new(ekiden())
+    run_program_in(&ekiden(), cluster, dir, args)
+}
+
+/// Returns the released binaries that `EKIDEN_RELEASES` lists like `PATH`, oldest first, and then the current one.
+pub(crate) fn all_clis() -> Vec<PathBuf> {
+    let listed = std::env::var_os("EKIDEN_RELEASES").unwrap_or_default();
+    std::env::split_paths(&listed).filter(|path| !path.as_os_str().is_empty()).chain([ekiden()]).collect()
+}
+
+/// Returns whether a binary has a top-level command, which tells apart releases that report the same version.
+pub(crate) fn has_command(program: &Path, command: &str) -> bool {
+    super::process::run(program, &["help", command]).status.success()
+}
+
+/// Like [`run_cli_in`], with any release's binary.
+pub(crate) fn run_program_in(program: &Path, cluster: &Cluster, dir: &Path, args: &[&str]) -> CliOutput {
+    let output = Command::new(program)
         .args(args)
         .current_dir(dir)
         .env("EKIDEN_URL", format!("http://{}", cluster.http))

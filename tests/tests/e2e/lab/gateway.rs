@@ -6,3 +6,4 @@ mod hosts;
 mod load;
 mod protocols;
 mod services;
+mod upgrade;

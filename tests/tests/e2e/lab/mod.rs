@@ -133,8 +133,13 @@ impl Lab {
 
     /// Sets up a cluster without images. `configure` writes a host's config files and boot script.
     fn form_with(configure: impl Fn(&Self, u64, &str)) -> Self {
+        Self::form_from(&ekiden(), configure)
+    }
+
+    /// Like [`Self::form_with`], with any release's binary.
+    fn form_from(program: &Path, configure: impl Fn(&Self, u64, &str)) -> Self {
         let lab = Self::empty();
-        let program = ekiden().display().to_string();
+        let program = program.display().to_string();
         for n in 1..=N {
             configure(&lab, n, &program);
             lab_command(&format!("boot {n}"));

@@ -1,7 +1,7 @@
 //! A cluster in which every host runs a server, an agent and an edge gateway.
 
 use crate::harness::cluster::{Task, text};
-use crate::harness::ekiden::run_cli_in;
+use crate::harness::ekiden::{ekiden, run_cli_in};
 use crate::harness::process::{Scratch, stdout_of};
 use crate::harness::{Cluster, Tool, eventually, seconds};
 use crate::lab::{Lab, N, address, lab_command};
@@ -43,10 +43,15 @@ pub(super) fn output_of(command: &mut Command) -> String {
 impl Hosts {
     /// Forms the cluster. Its ACME CA is expected at port 14000 of [`CLIENT`].
     pub(super) fn form() -> Self {
+        Self::form_from(&ekiden())
+    }
+
+    /// Like [`Self::form`], with any release's binary.
+    pub(super) fn form_from(program: &Path) -> Self {
         let scratch = Scratch::new();
         create_certificate(&scratch);
         let ca = scratch.path("ca.pem");
-        let hosts = Self { lab: Lab::form_with(|lab, n, program| configure(lab, n, program, &ca)), scratch };
+        let hosts = Self { lab: Lab::form_from(program, |lab, n, program| configure(lab, n, program, &ca)), scratch };
         for n in 1..=N {
             hosts.scratch.write(&format!("hosts-{n}"), format!("{} {NAMES}\n", address(n, 0).ip()));
             hosts.cli(&format!("route approve-edge machine-{n}"));
@@ -177,9 +182,17 @@ fn create_certificate(scratch: &Scratch) {
     output_of(Command::new("sh").args(["-c", &script]).current_dir(scratch.path("")));
 }
 
+/// Chooses the binary with which a host starts its processes from now on. Returns its path there.
+pub(super) fn install(lab: &Lab, n: u64, program: &str) -> String {
+    let link = format!("{}/ekiden", lab.host_dir(n));
+    stdout_of("ln", &["-sf", program, &link]);
+    link
+}
+
 /// Writes a host's config files, its boot script and the script that starts its gateway.
 fn configure(lab: &Lab, n: u64, program: &str, ca: &Path) {
     let (own, disk, ip) = (lab.host_dir(n), lab.disk(n), address(n, 0).ip());
+    let program = install(lab, n, program);
     let servers = (1..=N).map(|it| format!("\"{}\"", address(it, 4800))).collect::<Vec<_>>().join(", ");
     let server = format!(
         "data_dir = \"{disk}/member\"\nlisten = \"{ip}:8080\"\nrpc_listen = \"{ip}:4800\"\ninsecure = true\n\

@@ -18,7 +18,7 @@ const SITES: [(&str, &str); 2] = [("notes.lab.test", "base"), ("web-pr-7.lab.tes
 
 /// Replaces text that must be there, so that a change to the example cannot disable part of the test.
 #[track_caller]
-fn replace(text: &str, from: &str, to: &str) -> String {
+pub(super) fn replace(text: &str, from: &str, to: &str) -> String {
     assert!(text.contains(from), "`{from}` is not in:\n{text}");
     text.replace(from, to)
 }
@@ -76,7 +76,7 @@ fn start_pebble(hosts: &Hosts) -> [Process; 2] {
 }
 
 /// Builds the example's Dockerfile on a base image that already has the libraries.
-fn load_notes_image(hosts: &Hosts) -> String {
+pub(super) fn load_notes_image(hosts: &Hosts) -> String {
     let context = hosts.scratch.path("notes").display().to_string();
     stdout_of("cp", &["-r", &repository("examples/web-postgres"), &context]);
     let dockerfile = fs::read_to_string(format!("{context}/Dockerfile")).expect("the example's Dockerfile");
@@ -107,7 +107,7 @@ fn count_connections(hosts: &Hosts) {
 }
 
 /// Runs a shell line in a task's container and returns its output, even if it fails.
-fn shell(hosts: &Hosts, task: &Task, line: &str) -> String {
+pub(super) fn shell(hosts: &Hosts, task: &Task, line: &str) -> String {
     let (n, filter) = (host_of(task), format!("label=ekiden.instance={}", task.instance()));
     let container = hosts.lab.docker(n, &["ps", "--quiet", "--filter", &filter]);
     hosts.lab.docker(n, &["exec", container.trim(), "sh", "-c", &format!("{line} 2>&1; true")]).trim().to_owned()
