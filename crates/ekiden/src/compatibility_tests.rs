@@ -9,7 +9,7 @@ use std::path::PathBuf;
 fn releases() -> Vec<PathBuf> {
     let entries = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released")).unwrap();
     let releases: Vec<_> = entries.map(|it| it.unwrap().path()).filter(|it| it.is_dir()).collect();
-    assert!(releases.len() >= 3, "{releases:?}");
+    assert!(releases.len() >= 4, "{releases:?}");
     releases
 }
 

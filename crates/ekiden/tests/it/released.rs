@@ -9,8 +9,8 @@ use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Fields that are computed from the time of the request.
-const VOLATILE: &[&str] = &["expiresAt", "lastUpdated", "until"];
+/// Fields that are computed from the time of the request, or that only a running gateway reports.
+const VOLATILE: &[&str] = &["expiresAt", "lastUpdated", "traffic", "until"];
 
 /// An unpacked copy of one release's data.
 struct Release {
@@ -24,7 +24,7 @@ impl Release {
     fn all() -> Vec<Self> {
         let entries = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released")).unwrap();
         let all: Vec<_> = entries.map(|it| it.unwrap().path()).filter(|it| it.is_dir()).map(Self::unpack).collect();
-        assert!(all.len() >= 3);
+        assert!(all.len() >= 4);
         all
     }
 
@@ -141,8 +141,12 @@ fn agents_keep_their_node_assignments_and_volumes() {
         let volumes = fs::read_dir(release.path("agent/volumes")).unwrap();
         let rows: Vec<_> =
             volumes.map(|it| fs::read_to_string(it.unwrap().path().join("data/rows")).unwrap()).collect();
-        // From 312b7a88 on, there is also an imported volume and the one that it replaced.
-        let n_volumes = if release.fixtures.join("gateway.toml").exists() { 3 } else { 1 };
+        // From 312b7a88 on, there is also an imported volume and the one that it replaced. 9c41bed3 adds a shared one.
+        let n_volumes = match release.fixtures.file_name().unwrap().to_str().unwrap() {
+            "46e03b3" | "f92ec47" => 1,
+            "312b7a88" => 3,
+            _ => 4,
+        };
         assert_eq!(rows, vec!["precious"; n_volumes]);
         release.assert_same_responses(&["/v3/nodes"]);
     }
@@ -181,4 +185,18 @@ fn backups_restore_with_all_their_content() {
         // Backups do not contain the audit log.
         release.assert_same_responses(&["/v3/audit"]);
     }
+}
+
+#[test]
+fn upgraded_server_reports_the_build_that_the_binary_prints() {
+    let release = Release::all().into_iter().find(|release| release.fixtures.ends_with("9c41bed3")).unwrap();
+    let _server = release.server(&release.path("server"), "1h");
+    let server = eventually("the cluster raises its format version", || {
+        let list = release.get("/v3/members")?;
+        let server = &list["members"][0]["state"];
+        if list["formatVersion"] == server["formatVersion"] { Ok(server.clone()) } else { Err(list.to_string()) }
+    });
+    let commit = server["commit"].as_str().map(|commit| format!("commit {commit}, ")).unwrap_or_default();
+    let expected = format!("ekiden {} ({commit}format version {})", env!("CARGO_PKG_VERSION"), server["formatVersion"]);
+    assert_eq!(run_ekiden(&["--version"]).unwrap().trim(), expected);
 }

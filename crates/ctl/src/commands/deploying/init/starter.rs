@@ -95,8 +95,12 @@ impl StarterOptions {
         if let Some(obstacle) = &project.obstacle {
             let warning = format!("the image is a placeholder: {}", obstacle.message);
             session.note_toned("warning: ", Tone::Busy, &warning);
-            obstacle.details.iter().for_each(|detail| session.note(&format!("  {detail}")));
-            obstacle.hint.iter().for_each(|hint| session.note(&format!("  hint: {hint}")));
+            for detail in &obstacle.details {
+                session.note(&format!("  {detail}"));
+            }
+            if let Some(hint) = &obstacle.hint {
+                session.note(&format!("  hint: {hint}"));
+            }
         }
         if kept.is_none() && !init.save(session, &app_file.text())? {
             for (name, text) in files {

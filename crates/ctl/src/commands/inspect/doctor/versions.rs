@@ -14,7 +14,7 @@ pub(super) fn versions(members: &[v3::Member], seen: &ClusterData) -> Vec<Findin
     let is_other = |build: &Build| servers.iter().all(|server| server.differs_from(build));
     if servers.iter().any(|server| servers.iter().any(|other| other.differs_from(server))) {
         let all: BTreeSet<String> = servers.iter().map(Build::to_string).collect();
-        let what = format!("servers run different versions: {}", Vec::from_iter(all).join(", "));
+        let what = format!("servers run different versions: {}", all.into_iter().collect::<Vec<_>>().join(", "));
         check.add(Severity::Odd, what, "finish the upgrade");
     } else if let Some((written, supported)) = seen.format_version.zip(newest.format_version)
         && written < supported
