@@ -1,10 +1,11 @@
 //! A cluster in which every host runs a server, an agent and an edge gateway.
 
-use crate::harness::cluster::{Task, text};
+use crate::harness::cluster::{Task, list, text};
 use crate::harness::ekiden::{ekiden, run_cli_in};
 use crate::harness::process::{Scratch, stdout_of};
 use crate::harness::{Cluster, Tool, eventually, seconds};
 use crate::lab::{Lab, N, address, lab_command};
+use serde_json::{Value, json};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -41,19 +42,25 @@ pub(super) fn output_of(command: &mut Command) -> String {
 }
 
 impl Hosts {
-    /// Forms the cluster. Its ACME CA is expected at port 14000 of [`CLIENT`].
+    /// Forms the cluster, or takes over the one that an earlier test left on these hosts. Its ACME CA is expected at
+    /// port 14000 of [`CLIENT`].
     pub(super) fn form() -> Self {
-        Self::form_from(&ekiden())
+        let lab = Lab::empty();
+        if !lab.dir.join("ca.pem").exists() {
+            return Self::form_from(&ekiden());
+        }
+        let hosts = Self::with_client_files(lab);
+        hosts.reset();
+        hosts
     }
 
     /// Like [`Self::form`], with any release's binary.
     pub(super) fn form_from(program: &Path) -> Self {
-        let scratch = Scratch::new();
-        create_certificate(&scratch);
-        let ca = scratch.path("ca.pem");
-        let hosts = Self { lab: Lab::form_from(program, |lab, n, program| configure(lab, n, program, &ca)), scratch };
+        let dir = Lab::empty().dir;
+        create_certificate(&dir);
+        let ca = dir.join("ca.pem");
+        let hosts = Self::with_client_files(Lab::form_from(program, |lab, n, program| configure(lab, n, program, &ca)));
         for n in 1..=N {
-            hosts.scratch.write(&format!("hosts-{n}"), format!("{} {NAMES}\n", address(n, 0).ip()));
             hosts.cli(&format!("route approve-edge machine-{n}"));
             hosts.start_gateway(n);
         }
@@ -64,6 +71,39 @@ impl Hosts {
             if count as u64 == N { Ok(()) } else { Err(listed) }
         });
         hosts
+    }
+
+    fn with_client_files(lab: Lab) -> Self {
+        let scratch = Scratch::new();
+        for name in ["ca.pem", "leaf.pem", "leaf.key", "bundle.pem"] {
+            fs::copy(lab.dir.join(name), scratch.path(name)).expect("copy a certificate");
+        }
+        for n in 1..=N {
+            scratch.write(&format!("hosts-{n}"), format!("{} {NAMES}\n", address(n, 0).ip()));
+        }
+        Self { lab, scratch }
+    }
+
+    /// Starts the hosts and processes that an earlier test has stopped, and removes its apps.
+    fn reset(&self) {
+        for n in 1..=N {
+            if !Path::new(&self.lab.host_dir(n)).join("outer").exists() {
+                lab_command(&format!("on {n}"));
+            }
+            self.lab.mark_ready(n, "server");
+            self.lab.mark_ready(n, "agent");
+            if !lab_command(&format!("in {n} ps -e -ww -o args=")).contains("gateway.toml") {
+                self.start_gateway(n);
+            }
+        }
+        for (kind, field, wanted) in [("nodes", "status", json!("ready")), ("gateways", "connected", json!(true))] {
+            eventually(&format!("all {kind} are back"), seconds(120), || {
+                let listed = self.lab.request("GET", &format!("/v3/{kind}"), &Value::Null)?;
+                if list(&listed[kind]).all(|item| item[field] == wanted) { Ok(()) } else { Err(listed.to_string()) }
+            });
+        }
+        self.api().delete("/v2/groups/?force=true");
+        self.api().wait_for_deployments();
     }
 
     pub(super) fn api(&self) -> Cluster {
@@ -171,7 +211,7 @@ impl Hosts {
     }
 }
 
-fn create_certificate(scratch: &Scratch) {
+fn create_certificate(dir: &Path) {
     let request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90";
     let script = format!(
         "{request} -subj /CN=lab-ca -keyout ca.key -out ca.pem &&
@@ -179,7 +219,7 @@ fn create_certificate(scratch: &Scratch) {
              -addext basicConstraints=CA:FALSE -addext 'subjectAltName=DNS:*.lab.test,IP:{CLIENT}' &&
          cat leaf.pem ca.pem leaf.key >bundle.pem"
     );
-    output_of(Command::new("sh").args(["-c", &script]).current_dir(scratch.path("")));
+    output_of(Command::new("sh").args(["-c", &script]).current_dir(dir));
 }
 
 /// Chooses the binary with which a host starts its processes from now on. Returns its path there.
