@@ -1,11 +1,13 @@
 //! Locks, pins and waiting for locks through the CLI, including across a failover.
 
 use crate::harness::app::with;
-use crate::harness::ekiden::{CliOutput, run_cli};
+use crate::harness::ekiden::{CliOutput, ekiden, run_cli};
 use crate::harness::process::Scratch;
 use crate::harness::world::World;
 use crate::harness::{Cluster, Dev, Tool, eventually, have, seconds, web};
 use serde_json::{Value, json};
+use std::io::{BufRead as _, BufReader};
+use std::process::{Command, Stdio};
 
 #[test]
 fn lock_survives_failover_and_expires() {
@@ -80,12 +82,25 @@ fn change_waits_for_running_deployment() {
     let dev = Dev::start(&[]);
     let cluster = dev.cluster();
     cluster.deploy(&web("/web", 1));
-    let labels = json!({ "EKIDEN_MIN_LIVE": "3" });
-    let first = write(&dev.scratch, &with(web("/web", 1), json!({ "env": { "N": "1" }, "labels": labels })));
-    assert_exit(&cluster, 0, &["deploy", &first]);
+    // The lock ends as soon as the new instance is healthy, so keep it from starting until the change waits.
+    let nodes = cluster.get("/v3/nodes");
+    let node = nodes["nodes"][0]["name"].as_str().expect("a node");
+    assert_exit(&cluster, 0, &["node", "cordon", node]);
+    cluster.put("/web", &json!({ "env": { "N": "1" } }));
     assert_exit(&cluster, 6, &["app", "scale", "/web", "2"]);
-    let waited = assert_exit(&cluster, 0, &["app", "scale", "/web", "2", "--wait-for-lock", "60s", "--wait"]);
-    assert!(waited.err.contains("waiting: locked by a running deployment; position 1 in the queue"), "{waited:?}");
+    let mut waiting = Command::new(ekiden())
+        .args(["app", "scale", "/web", "2", "--wait-for-lock", "60s", "--wait"])
+        .env("EKIDEN_URL", format!("http://{}", cluster.http))
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("start ekiden");
+    let mut lines = BufReader::new(waiting.stderr.take().expect("a pipe")).lines().map_while(Result::ok);
+    let has_waited =
+        lines.any(|line| line.contains("waiting: locked by a running deployment; position 1 in the queue"));
+    assert_exit(&cluster, 0, &["node", "uncordon", node]);
+    let rest: Vec<String> = lines.collect();
+    assert!(waiting.wait().expect("wait for ekiden").success() && has_waited, "{rest:?}");
     assert_eq!((cluster.tasks("/web").len(), &cluster.app("/web")["env"]["N"]), (2, &json!("1")));
 }
 

@@ -156,8 +156,11 @@ async fn first_table_is_compressed_only_for_gateways_that_accept_it() {
 async fn a_new_gateway_reaches_the_table_without_a_further_change() {
     let group = TestCluster::start(1).await;
     let leader = &group.controls[&group.leader(None).await];
+    // Until then, the leader turns agents away, and this one does not retry.
+    wait_until_bootstrapped(leader).await;
     let mut agent = hello(&leader.hub().rpc_address(leader.inner.id).unwrap(), false).await;
-    next(&mut agent).await;
+    let response = next(&mut agent).await;
+    assert!(matches!(response, ToAgent::Welcome { .. }), "{response:?}");
     let mut first = Gateway::connect(leader, 99, false, None).await;
     first.wait_for(|it| !it.nodes.is_empty()).await;
     let node = first.table.nodes.get_min().unwrap().1.clone();
