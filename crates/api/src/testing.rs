@@ -192,6 +192,11 @@ impl FakeControlPlane {
         self.inner().logs.insert(NodeId::new(node), responses);
     }
 
+    /// Returns the snapshots in the store.
+    pub fn data_snapshots(&self) -> Vec<DataSnapshot> {
+        self.inner().data.clone()
+    }
+
     /// Makes the store list its newest snapshot as broken.
     pub fn truncate_last_snapshot(&self) {
         self.inner().data.last_mut().expect("the store has a snapshot").kept_bytes = 0;

@@ -1,5 +1,6 @@
 //! Queries to agents that both tasks and API handlers send.
 
+use cluster::recovery::BackupSearch;
 use cluster::{DataSnapshot, NodeId};
 use control::ControlPlane;
 use futures::stream::BoxStream;
@@ -104,6 +105,17 @@ pub async fn query_store(
             _ => None,
         });
     Ok(snapshots.collect())
+}
+
+/// Searches the stores of these nodes with a listing `query`, and keeps track of what could not be read.
+pub async fn search_backups(agents: &impl Agents, nodes: Vec<NodeId>, query: &DataQuery) -> BackupSearch {
+    let ask = |node: NodeId| async move { (query_store_responses(agents, &node, query.clone()).await, node) };
+    let listings: Vec<_> = stream::iter(nodes).map(ask).buffered(QUERY_CONCURRENCY).collect().await;
+    let mut search = BackupSearch::default();
+    for (responses, node) in listings {
+        search.record(&node, responses);
+    }
+    search
 }
 
 /// Like [`query_store`], for queries that return something other than snapshots.

@@ -1,11 +1,11 @@
 //! Restores the apps with `onNodeLoss: restore` whose node stays lost: the I/O shell around [`cluster::node_loss`].
 
-use crate::agents::query_store;
+use crate::agents::search_backups;
 use crate::runner::{RunsOn, Task};
-use cluster::{Command, DataSnapshot, ImportSource, Principal, State, VolumeChange, node_loss};
+use cluster::recovery::BackupSearch;
+use cluster::{Command, ImportSource, Principal, State, VolumeChange, node_loss};
 use control::{ControlPlane, Freshness};
-use futures::future::join_all;
-use model::protocol::{DataQuery, DataState};
+use model::protocol::DataQuery;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,12 +21,11 @@ impl NodeLossTask {
         Self { control }
     }
 
-    async fn intact_snapshots(&self, state: &State) -> Vec<DataSnapshot> {
+    async fn search(&self, state: &State) -> BackupSearch {
         let mut nodes = self.control.queryable_nodes();
         nodes.retain(|id| state.node(id).is_some_and(|node| node.is_schedulable()));
-        let queries = nodes.iter().take(STORES_MAX).map(|node| query_store(&self.control, node, DataQuery::List));
-        let listed = join_all(queries).await.into_iter().flatten().flatten();
-        listed.filter(|(_, state)| *state == DataState::Kept).map(|(snapshot, _)| snapshot).collect()
+        nodes.truncate(STORES_MAX);
+        search_backups(&self.control, nodes, &DataQuery::List).await
     }
 }
 
@@ -41,9 +40,12 @@ impl Task for NodeLossTask {
         if due.is_empty() {
             return;
         }
-        let intact = self.intact_snapshots(&state).await;
+        let search = self.search(&state).await;
         for (app, volume) in due {
-            let Some(snapshot) = node_loss::last_verified(app, volume, &intact) else { continue };
+            let Some(snapshot) = node_loss::last_verified(app, volume, &search.usable) else { continue };
+            if search.unread(&state, app, &volume.node, Some(snapshot)).is_some() {
+                continue;
+            }
             let source = ImportSource { requested: snapshot.id(), taken: snapshot.taken };
             let change = VolumeChange::ReplaceLost { volume: volume.id, source };
             let (app, node, snapshot) = (&app.id, &volume.node, snapshot.id());

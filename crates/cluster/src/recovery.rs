@@ -1,5 +1,9 @@
 //! Finds the data that apps cannot reach, and chooses how to get it back (`docs/how-to/disaster-recovery.md`).
 
+mod search;
+
+pub use search::{BackupSearch, Unread};
+
 use crate::state::State;
 use crate::state::replicas::is_up;
 use model::{

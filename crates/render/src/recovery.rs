@@ -1,20 +1,20 @@
 //! Renders the recovery steps: the missing data or secret, and the command that restores it.
 
 use cluster::node_loss;
-use cluster::recovery::{self, Loss, Remedy};
+use cluster::recovery::{self, BackupSearch, Loss, Remedy, Unread};
 use cluster::scheduling::launch_hold::describe_missing;
 use cluster::scheduling::replica_status;
 use cluster::{App, DataSnapshot, ImportOutcome, MissingCause, PathId, Reservation, State};
 use wire::v3::RecoveryStep;
 
-/// Returns the steps for the apps at or under `path`. `usable` has the snapshots that can be imported.
-pub fn recovery_steps(state: &State, path: &PathId, usable: &[DataSnapshot]) -> Vec<RecoveryStep> {
+/// Returns the steps for the apps at or under `path`.
+pub fn recovery_steps(state: &State, path: &PathId, search: &BackupSearch) -> Vec<RecoveryStep> {
     if state.is_restoring() {
         return vec![restore_step(state)];
     }
     let mut steps = Vec::new();
     for app in state.app(&path.as_app()).into_iter().chain(state.apps_in(path)) {
-        steps.extend(recovery::losses(state, app).into_iter().map(|loss| data_step(state, app, loss, usable)));
+        steps.extend(recovery::losses(state, app).into_iter().map(|loss| data_step(state, app, loss, search)));
         steps.extend(replica_status::impasse(state, app).map(|impasse| RecoveryStep {
             kind: "primary-missing".to_owned(),
             id: app.id.to_string(),
@@ -73,18 +73,18 @@ fn secret_step(state: &State, path: &PathId, secret: &PathId) -> Option<Recovery
     })
 }
 
-fn data_step(state: &State, app: &App, loss: Loss<'_>, usable: &[DataSnapshot]) -> RecoveryStep {
+fn data_step(state: &State, app: &App, loss: Loss<'_>, search: &BackupSearch) -> RecoveryStep {
     let (id, volume, node) = (&app.id, loss.volume(), loss.node());
     let (kind, message) = match loss {
         Loss::Missing(missing) => ("data-missing", format!("it waits for its data: {}", describe_missing(missing))),
         Loss::Unreachable(lost) => {
-            let automatic = automatic_restore(state, app, lost, usable);
+            let automatic = automatic_restore(state, app, lost, search);
             ("data-unreachable", format!("its volume is on node {node}, which is lost{automatic}"))
         }
         Loss::Disappeared(_) => ("data-missing", format!("its volume has disappeared from node {node}")),
         Loss::Occupied(..) => ("data-unreachable", format!("an orphan on node {node} still runs on its volume")),
     };
-    let snapshot = recovery::last_good_backup(state, app, loss, usable);
+    let snapshot = recovery::last_good_backup(state, app, loss, &search.usable);
     let backup = snapshot.map(|it| it.id().to_string());
     let (command, mut advice) = match recovery::remedy(state, app, loss) {
         Remedy::AdoptOrphan(orphan) => {
@@ -104,7 +104,7 @@ fn data_step(state: &State, app: &App, loss: Loss<'_>, usable: &[DataSnapshot]) 
             "copy the data, after you have stopped the apps that write to it",
         ),
         Remedy::RemoveApp => run(format!("ekiden app remove {id}"), "remove the app, which has no data any more"),
-        Remedy::Import => import_advice(state, app, loss, snapshot),
+        Remedy::Import => import_advice(state, app, loss, snapshot, search.unread(state, app, node, snapshot)),
     };
     // No container has the volume, which is also how an app looks that was removed after the cluster's backup.
     if matches!(loss, Loss::Missing(missing) if missing.cause == MissingCause::Unconfirmed) && app.instances.is_empty()
@@ -125,14 +125,42 @@ fn data_step(state: &State, app: &App, loss: Loss<'_>, usable: &[DataSnapshot]) 
 }
 
 /// Describes what `onNodeLoss: restore` is going to do, as the end of a sentence.
-fn automatic_restore(state: &State, app: &App, volume: &Reservation, usable: &[DataSnapshot]) -> String {
+fn automatic_restore(state: &State, app: &App, volume: &Reservation, search: &BackupSearch) -> String {
     if node_loss::restore_at(state, app, volume).is_none() {
         return String::new();
     }
     let delay_s = app.current.spec.policy.settings.restore_after_s();
-    match node_loss::last_verified(app, volume, usable) {
+    let backup = node_loss::last_verified(app, volume, &search.usable);
+    if let Some(unread) = search.unread(state, app, &volume.node, backup) {
+        return format!("; its automatic restore waits, because {}", describe_unread(state, unread).0);
+    }
+    match backup {
         Some(backup) => format!("; it starts from {} once the node has been lost for {delay_s} s", backup.id()),
         None => "; it is not restored automatically, because no connected node has a verified backup of it".to_owned(),
+    }
+}
+
+/// Returns which store was not read and why, and what to do about it.
+fn describe_unread(state: &State, unread: Unread<'_>) -> (String, String) {
+    let url = state.node_defaults().store.as_ref().map(|store| &store.location.url);
+    let store = url.map_or_else(|| "the snapshot store".to_owned(), |url| format!("the snapshot store {url}"));
+    match unread {
+        Unread::NoNode => (
+            format!("no node is connected that can read {store}"),
+            "start an agent or add a node with `ekiden node add`".to_owned(),
+        ),
+        Unread::Disconnected(node) => (
+            format!("node {node} is not connected, and its snapshot store was not read"),
+            format!("start the agent of {node}, or remove that node if it is gone for good"),
+        ),
+        Unread::Failed { node, reason } => (
+            format!("node {node} could not list {store} or an earlier one ({reason})"),
+            "repair its access to the store".to_owned(),
+        ),
+        Unread::Inaccessible { node, backup, reason } => (
+            format!("node {node} cannot open the backup {} ({reason})", backup.id()),
+            "give the node what it lacks".to_owned(),
+        ),
     }
 }
 
@@ -142,7 +170,13 @@ fn run(command: String, purpose: &str) -> (Option<String>, String) {
 }
 
 /// Advises the newest copy of the data, a backup or a retained volume, unless the volume itself can come back.
-fn import_advice(state: &State, app: &App, loss: Loss<'_>, backup: Option<&DataSnapshot>) -> (Option<String>, String) {
+fn import_advice(
+    state: &State,
+    app: &App,
+    loss: Loss<'_>,
+    backup: Option<&DataSnapshot>,
+    unread: Option<Unread<'_>>,
+) -> (Option<String>, String) {
     let (id, node) = (&app.id, loss.node());
     let mut flags = String::new();
     if state.active_volumes(app).count() + app.missing.len() > 1 && !app.is_replicated() {
@@ -163,6 +197,14 @@ fn import_advice(state: &State, app: &App, loss: Loss<'_>, backup: Option<&DataS
         }
         _ => String::new(),
     };
+    if let Some(unread) = unread {
+        let (cause, fix) = describe_unread(state, unread);
+        let unknown = backup.map_or_else(
+            || "its backups could not be checked".to_owned(),
+            |backup| format!("it may have a newer backup than {}", backup.id()),
+        );
+        return (None, format!("{first}{unknown}, because {cause}: {fix}, and then run `ekiden status {id}`"));
+    }
     if let Some((copy, since)) = recovery::newer_copy(state, app, loss, backup) {
         let purpose = format!("return to the volume that it used until {}", wire::time::print(since));
         let (command, advice) = run(format!("ekiden volume restore {}{flags}", copy.id), &purpose);
@@ -170,7 +212,10 @@ fn import_advice(state: &State, app: &App, loss: Loss<'_>, backup: Option<&DataS
     }
     let can_be_verified = backup.is_some_and(|snapshot| !snapshot.origin.is_moment);
     let Some(backup) = backup.map(|snapshot| snapshot.id().to_string()) else {
-        let none = format!("no connected node has a backup of it, and `ekiden data clear {id}{flags}` starts it empty");
+        let store = state.node_defaults().store.as_ref();
+        let place = store.map_or("the snapshot stores of the connected nodes", |store| &store.location.url);
+        let none =
+            format!("there is no usable backup of it in {place}, and `ekiden data clear {id}{flags}` starts it empty");
         return (None, first + &none);
     };
     let (command, advice) = run(format!("ekiden data import {id} {backup}{flags}"), "restore the last good backup");

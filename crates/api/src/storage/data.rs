@@ -74,6 +74,12 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
         unreachable
             .extend(disconnected.map(|it| v3::UnreachableStore { node: it.id().to_string(), reason: reason.into() }));
     }
+    if let Some(store) = state.node_defaults().store.as_ref().filter(|_| state.nodes().next().is_none()) {
+        return Err(Error::NoData(format!(
+            "cannot list the snapshots in {}, because the cluster has no node; add one with `ekiden node add`",
+            store.location.url
+        )));
+    }
     let cluster = state.cluster();
     let snapshots =
         all.into_values().rev().map(|(it, state, nodes)| render::data(&it, state, nodes, cluster)).collect();
@@ -137,6 +143,9 @@ pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Err
         )
     })?;
     let name = SnapshotName { name: path_of(request)?, taken: Some(taken) };
+    if api.control.answering().is_empty() {
+        return Err(Error::NoData("cannot remove the snapshot: no agent is connected".to_owned()));
+    }
     for (node, response) in query_all_agents(api, &DataQuery::Remove(name.clone())).await {
         response.map_err(|reason| Error::NoData(format!("the snapshot may still exist on node {node}: {reason}")))?;
     }

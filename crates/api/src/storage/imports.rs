@@ -146,6 +146,10 @@ async fn validate_snapshot_or_moment(
         if windows.has(&name.name) {
             return windows.validate(&name.name, at, spec, nodes);
         }
+        if let Some((node, error)) = windows.failures().next().filter(|_| spec.is_postgres()) {
+            let problem = format!("cannot list the continuous backups on node {node}: {error}");
+            return Err(Error::NoData(format!("{problem}; nothing was changed")));
+        }
     }
     validate(name, spec, nodes, stores)
 }

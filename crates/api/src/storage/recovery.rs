@@ -1,14 +1,15 @@
 //! `GET /v3/recovery`: what is missing after a failure, and the commands that get it back.
 
-use super::data::query_all_agents;
 use super::recovery_windows::Windows;
 use crate::context::Api;
 use crate::transport::error::Error;
 use crate::transport::request::Request;
 use crate::transport::response::ok;
 use axum::response::Response;
-use cluster::{DataSnapshot, PathId, State, recovery};
-use model::protocol::{DataQuery, DataState};
+use background::agents::search_backups;
+use cluster::recovery::{self, BackupSearch};
+use cluster::{PathId, State};
+use model::protocol::DataQuery;
 use wire::v3;
 
 /// `GET /v3/recovery?app=`
@@ -21,17 +22,18 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
 
 /// Returns the steps for the apps at or under `path`. The stores are listed only if an app lacks its data.
 pub(crate) async fn steps(api: &Api, state: &State, path: &PathId) -> Vec<v3::RecoveryStep> {
-    let needs_backup = {
-        let mut apps = state.app(&path.as_app()).into_iter().chain(state.apps_in(path));
-        apps.any(|app| !recovery::losses(state, app).is_empty())
-    };
-    let usable = if needs_backup { usable_snapshots(api, state).await } else { Vec::new() };
-    render::recovery_steps(state, path, &usable)
-}
-
-async fn usable_snapshots(api: &Api, state: &State) -> Vec<DataSnapshot> {
-    let (stores, windows) = futures::join!(query_all_agents(api, &DataQuery::List), Windows::list(api));
-    let listed = stores.into_iter().flat_map(|(_, snapshots)| snapshots.unwrap_or_default());
-    let intact = listed.filter(|(_, state)| *state == DataState::Kept).map(|(snapshot, _)| snapshot);
-    intact.filter(|snapshot| !snapshot.has_failed_verification()).chain(windows.last_moments(state)).collect()
+    let apps = state.app(&path.as_app()).into_iter().chain(state.apps_in(path));
+    let lacking: Vec<_> = apps.filter(|app| !recovery::losses(state, app).is_empty()).collect();
+    if lacking.is_empty() {
+        return render::recovery_steps(state, path, &BackupSearch::default());
+    }
+    let (mut search, windows) =
+        futures::join!(search_backups(&api.control, api.control.answering(), &DataQuery::List), Windows::list(api));
+    search.usable.extend(windows.last_moments(state));
+    if lacking.iter().any(|app| app.current.spec.is_postgres()) {
+        for (node, reason) in windows.failures() {
+            search.record(node, Err(reason.clone()));
+        }
+    }
+    render::recovery_steps(state, path, &search)
 }

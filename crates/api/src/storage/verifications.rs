@@ -61,6 +61,9 @@ fn find<'a>(name: &SnapshotName, stores: &'a Stores) -> Result<&'a DataSnapshot,
     if let Some((node, error)) = unlisted.filter(|_| found.is_none() || name.taken.is_none()) {
         return Err(Error::NotVerifiable(format!("cannot list the snapshots on node {node}: {error}")));
     }
+    if stores.is_empty() {
+        return Err(Error::NotVerifiable("cannot list the snapshots: no agent is connected".to_owned()));
+    }
     found.ok_or_else(|| {
         Error::NotFound(Missing::Other, format!("there is no snapshot {name}; `ekiden data list` shows all snapshots"))
     })

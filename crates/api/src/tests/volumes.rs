@@ -3,7 +3,7 @@
 use super::harness::{TestApi, app};
 use cluster::state::format_version::FORMAT_VERSION;
 use cluster::{Command, Principal, Termination, TerminationKind, VOLUME_DISAPPEARED};
-use model::protocol::ObservedState;
+use model::protocol::{DataResponse, DataState, ObservedState};
 use serde_json::{Value, json};
 
 /// A cluster that runs `/shop/db`, which has a volume.
@@ -126,6 +126,41 @@ async fn recovery_names_the_import_that_the_cluster_accepts() {
     assert_eq!(world.call("POST /v3/imports/shop/db", body).await.json()["status"], "running");
     world.fake.settle();
     assert_eq!((steps().await, statuses(&world).await), (json!([]), vec![json!("in-use")]));
+}
+
+#[tokio::test]
+async fn recovery_advises_a_loss_of_data_only_after_every_store_was_read() {
+    let world = setup().await;
+    world.call("POST /v3/data", json!({ "app": "/shop/db" })).await;
+    let lost = world.fake.state().reservations().next().unwrap().node.clone();
+    world.fake.apply(Principal::Leader, Command::MarkLost { node: lost.clone() }).unwrap();
+    let state = world.fake.state();
+    let other = state.nodes().find(|node| !node.is_lost()).unwrap().id();
+    let kept = DataResponse::Snapshot(world.fake.data_snapshots().remove(0), DataState::Kept);
+    let mut encrypted = world.fake.data_snapshots().remove(0);
+    let [repository, id, key_id, key_file] = Default::default();
+    let stored = model::ResticSnapshot { repository, id, key_id, key_file, has_holes: false, is_inaccessible: true };
+    encrypted.format = model::SnapshotFormat::Restic(stored.into());
+    let encrypted = DataResponse::Snapshot(encrypted, DataState::Broken("no key".to_owned()));
+    let partial = DataResponse::Incomplete { reason: "timeout".to_owned() };
+    for (listing, expected) in [
+        (None, "no node is connected"),
+        (Some((&lost, Ok(vec![]))), "its snapshot store was not read"),
+        (Some((other, Err("access denied".to_owned()))), "access denied"),
+        (Some((other, Ok(vec![partial.clone()]))), "timeout"),
+        (Some((other, Ok(vec![kept.clone(), partial]))), "may have a newer backup"),
+        (Some((other, Ok(vec![encrypted]))), "no key"),
+        (Some((other, Ok(vec![kept]))), "ekiden data import"),
+        (Some((other, Ok(vec![]))), "ekiden data clear"),
+    ] {
+        let mut search = cluster::recovery::BackupSearch::default();
+        if let Some((node, responses)) = listing {
+            search.record(node, responses);
+        }
+        let advice = render::recovery_steps(&state, &cluster::PathId::root(), &search).remove(0).advice;
+        assert!(advice.contains(expected), "{advice}");
+        assert_eq!(advice.contains("ekiden data"), expected.contains("ekiden data"), "{advice}");
+    }
 }
 
 /// Makes the start of the instance on a volume fail.

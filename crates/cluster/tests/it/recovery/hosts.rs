@@ -29,6 +29,8 @@ pub(super) enum Bug {
     HidesVolumes,
     /// Gateways get the restored state's routing table immediately.
     PublishesEarly,
+    /// A store that cannot be listed counts as empty.
+    IgnoresStoreErrors,
 }
 
 /// A container on a [`Host`].

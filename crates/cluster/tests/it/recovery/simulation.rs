@@ -6,11 +6,13 @@
 //! | `one writer` | It runs on two hosts only after a forced import, and never on two that are reachable. |
 //! | `restore` | An instance that served before a restore keeps running and keeps its route. |
 //! | `advice` | The suggested remedy works, and keeps all rows whose volume is on a reachable host. |
+//! | `unknown` | Whichever stores fail, the advice is the best backup or says that it could not check. |
 
 use super::hosts::{Bug, Rows, World, database, stateless};
 use crate::support::{id, image};
-use cluster::recovery::{self, Remedy};
+use cluster::recovery::{self, BackupSearch, Loss, Remedy};
 use cluster::*;
+use model::protocol::{DataResponse, DataState};
 use proptest::prelude::Rng as _;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 
@@ -63,7 +65,7 @@ const CHOICES: [Action; 16] = {
 };
 
 /// Each bug, with the check that finds it and the first actions of the runs that expose it.
-const BUGS: [(Bug, &str, &[Action]); 5] = {
+const BUGS: [(Bug, &str, &[Action]); 6] = {
     use Action::*;
     [
         (Bug::ForgetsLostVolumes, "data", &[CutOff, RemoveNode, Wait, Wait]),
@@ -71,6 +73,7 @@ const BUGS: [(Bug, &str, &[Action]); 5] = {
         (Bug::HidesSurvivors, "restore", &[Update, Restore]),
         (Bug::PublishesEarly, "restore", &[Update, Restore]),
         (Bug::HidesVolumes, "advice", &[Snapshot, Import, Wait, Wait, StopOrStart, Restore, FollowAdvice]),
+        (Bug::IgnoresStoreErrors, "unknown", &[Snapshot, CutOff, FollowAdvice]),
     ]
 };
 
@@ -201,6 +204,7 @@ impl Run {
             Remedy::AdoptOrphan(_) => (self.world.adopt(DB), None),
             _ => {
                 let usable: Vec<DataSnapshot> = self.world.snapshots.iter().map(|it| it.0.clone()).collect();
+                self.check_searches(&state, loss, &usable)?;
                 let Some(backup) = recovery::last_good_backup(&state, app, loss, &usable) else { return Ok(()) };
                 let rows = self.world.snapshots.iter().find(|it| it.0 == *backup).map(|it| it.1.clone());
                 (self.world.import(DB, Some(backup), true), rows)
@@ -213,6 +217,33 @@ impl Run {
             return Err(("advice", format!("it restores {data:?}, although {:?} survives", self.rows)));
         }
         self.requested.extend(data);
+        Ok(())
+    }
+
+    /// Searches for the backups in `stored`, with each node disconnected, failing, missing the newest one or working.
+    fn check_searches(&self, state: &State, loss: Loss<'_>, stored: &[DataSnapshot]) -> Result<(), Violation> {
+        let app = state.app(&id(DB)).unwrap();
+        let best = recovery::last_good_backup(state, app, loss, stored);
+        let listed = || stored.iter().rev().map(|snapshot| DataResponse::Snapshot(snapshot.clone(), DataState::Kept));
+        for faults in 0..1_u32 << (2 * self.world.hosts.len()) {
+            let mut search = BackupSearch::default();
+            for (n, host) in self.world.hosts.iter().enumerate() {
+                let reason = "timeout".to_owned();
+                let responses = match (faults >> (2 * n)) & 3 {
+                    0 => continue,
+                    1 if self.world.bug == Some(Bug::IgnoresStoreErrors) => Ok(Vec::new()),
+                    1 => Err(reason),
+                    2 => Ok(listed().skip(1).chain([DataResponse::Incomplete { reason }]).collect()),
+                    _ => Ok(listed().collect()),
+                };
+                search.record(&host.name, responses);
+            }
+            let found = recovery::last_good_backup(state, app, loss, &search.usable);
+            let taken = |snapshot: &DataSnapshot| snapshot.taken;
+            if found.map(taken) != best.map(taken) && search.unread(state, app, loss.node(), found).is_none() {
+                return Err(("unknown", format!("it is sure of {found:?}, although the store has {best:?}")));
+            }
+        }
         Ok(())
     }
 
