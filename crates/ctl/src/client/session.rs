@@ -447,6 +447,19 @@ impl<'a> Session<'a> {
         self.note_toned("", Tone::Plain, line);
     }
 
+    /// Returns the result of a lookup that the command can do without, and warns if it failed. A missing route or
+    /// permission is no failure.
+    pub(crate) fn checked<T: Default>(&mut self, what: &str, result: Result<T>) -> Option<T> {
+        match result {
+            Ok(found) => Some(found),
+            Err(error) if matches!(error.kind, Kind::NotFound | Kind::Denied) => Some(T::default()),
+            Err(error) => {
+                self.note_toned("warning: ", Tone::Busy, &format!("could not check {what}: {}", error.message));
+                None
+            }
+        }
+    }
+
     /// Like `note`, with a colored prefix.
     pub(crate) fn note_toned(&mut self, mark: &str, tone: Tone, line: &str) {
         if !self.quiet {

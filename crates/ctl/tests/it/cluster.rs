@@ -402,10 +402,36 @@ async fn removes_lost_node() {
 -- stderr
 error: Node 'vm-2' is alive
   at: DELETE /v3/nodes/vm-2 on http://fake
-  hint: stop its agent first; if most nodes are unresponsive, see `ekiden node breaker show`
+  hint: stop its agent and wait until the node is lost; if most nodes are unresponsive, see `ekiden node breaker show`
 -- exit 6
 ",
     );
+}
+
+#[tokio::test]
+async fn no_failed_request_counts_as_a_passed_check() {
+    let cluster = |failing: &str| {
+        let responses = [
+            ("GET /ping", json!("pong")),
+            ("GET /v2/leader", json!({ "leader": "10.0.0.1:8080" })),
+            ("GET /v3/nodes", json!({ "nodes": [] })),
+            ("GET /v3/apps", json!(wire::v3::AppSummaryList::default())),
+            ("GET /v3/deployments", json!({ "deployments": [] })),
+            ("GET /v2/queue", json!({ "queue": [] })),
+        ];
+        let fake = FakeServer::new().on(failing, 500, json!({ "message": "out of order" }));
+        let working = responses.into_iter().filter(|(request, _)| *request != failing);
+        working.fold(fake, |fake, (request, body)| fake.on(request, 200, body))
+    };
+    for (command, all_is_well) in [("doctor", "-- exit 0"), ("status", "Nothing needs attention")] {
+        let healthy = cluster("");
+        let seen = healthy.run(command).await;
+        assert!(seen.contains(all_is_well), "{seen}");
+        for request in healthy.requests().iter().filter(|request| *request != "GET /ping") {
+            let seen = cluster(request).run(command).await;
+            assert!(seen.contains("out of order") && !seen.contains(all_is_well), "{request}: {seen}");
+        }
+    }
 }
 
 #[tokio::test]

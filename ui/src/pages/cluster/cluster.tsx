@@ -26,15 +26,28 @@ const CHANGES_MAX = 5;
 
 export function ClusterPage() {
   const servers = useResource<MemberList>("/v3/members");
-  const secrets = useResource<SecretList>("/v3/secrets").value?.secrets ?? [];
-  const certificates = useResource<CertificateList>("/v3/certificates").value?.certificates ?? [];
-  const gateways = useResource<GatewayList>("/v3/gateways").value?.gateways ?? [];
-  const backups = useBackups().value ?? [];
-  const recovery = useRecovery("/");
+  const lookups = {
+    servers,
+    secrets: useResource<SecretList>("/v3/secrets"),
+    certificates: useResource<CertificateList>("/v3/certificates"),
+    gateways: useResource<GatewayList>("/v3/gateways"),
+    backups: useBackups(),
+    recovery: useRecovery("/"),
+  };
+  const secrets = lookups.secrets.value?.secrets ?? [];
+  const certificates = lookups.certificates.value?.certificates ?? [];
+  const gateways = lookups.gateways.value?.gateways ?? [];
+  const backups = lookups.backups.value ?? [];
+  const recovery = lookups.recovery.steps;
+  // A missing permission or route is no failure.
+  const unchecked = Object.entries(lookups).filter(([, { error }]) => error && ![403, 404].includes(error.status));
   if (!isLoaded.value) return <><Heading title="Cluster" /><Loading error={undefined} /></>;
   const apps = failing(everything.value);
   const badNodes = (nodes.value ?? []).filter((it) => ["lost", "silent", "degraded"].includes(it.status) || it.conditions?.length);
   const problems = [
+    ...unchecked.map(([name, { error }]) => (
+      <Problem key={`unchecked ${name}`} name={`Check of ${name}`} chip={<Chip tone="bad">not checked</Chip>}><p class="muted">{error?.message}</p></Problem>
+    )),
     ...recovery.map((it) => (
       <Problem key={`recovery ${it.id} ${it.advice}`} name={it.id === "/" ? "Cluster" : it.id} chip={<Chip tone="bad">{it.kind.replace("-", " ")}</Chip>}><RecoveryAdvice step={it} /></Problem>
     )),

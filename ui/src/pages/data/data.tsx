@@ -36,6 +36,7 @@ export function DataPage() {
       <StorageTabs current="/data" />
       {value?.unreachable?.map((it) => <div key={it.node} class="notice" role="status"><Icon name="warn" /><p>Cannot list the snapshots on {it.node}: {it.reason}.</p></div>)}
       {!all ? <Loading error={error} />
+      : all.length === 0 && value?.unreachable?.length ? <Empty>The stores that could not be listed may have snapshots.</Empty>
       : all.length === 0 ? (
         <Card title="No snapshots">
           <p>A snapshot is a point-in-time copy of an app's persistent volumes. Use one to restore a database, or to seed a preview with the staging data.</p>

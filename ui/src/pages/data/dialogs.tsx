@@ -76,7 +76,7 @@ function Restore({ snapshot }: { snapshot: DataSnapshot }) {
   const [chosen, choose] = useState(snapshot.app);
   const [typed, setTyped] = useState("");
   const [isOff, setOff] = useState(false);
-  const lacking = useRecovery("/").filter((it) => it.kind.startsWith("data-"));
+  const lacking = useRecovery("/").steps.filter((it) => it.kind.startsWith("data-"));
   const withData = value ? new Set([...appsWithData(value, "dataRestore"), ...lacking.map((it) => it.id)]) : [];
   const apps = [...withData].filter((it) => isWithin(it, parentOf(snapshot.name)));
   const app = apps.includes(chosen) ? chosen : "";

@@ -5,8 +5,10 @@ import { Message } from "../../parts/actions.tsx";
 import { Card, Cli } from "../../parts/parts.tsx";
 
 /** The recovery steps for the apps at or under `path`. */
-export const useRecovery = (path: string): RecoveryStep[] =>
-  useResource<RecoveryList>(`/v3/recovery?${new URLSearchParams({ app: path })}`).value?.steps ?? [];
+export function useRecovery(path: string) {
+  const { value, error } = useResource<RecoveryList>(`/v3/recovery?${new URLSearchParams({ app: path })}`);
+  return { steps: value?.steps ?? [], error };
+}
 
 const sentence = (text: string): string => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
 
@@ -18,7 +20,7 @@ export const RecoveryAdvice = ({ step }: { step: RecoveryStep }) => (
 );
 
 export function AppRecovery({ id }: { id: string }) {
-  const steps = useRecovery(id);
+  const { steps } = useRecovery(id);
   if (steps.length === 0) return null;
   return <Card title="Recovery needed" tone="evidence">{steps.map((step) => <RecoveryAdvice key={step.advice} step={step} />)}</Card>;
 }

@@ -70,7 +70,8 @@ pub(crate) async fn wait_until_copied(session: &mut Session<'_>, node: &str, tim
 
 /// Warns about the images that only a lost node has. A failure to list them does not prevent its removal.
 pub(crate) async fn warn_of_last_copies(session: &mut Session<'_>, node: &str) {
-    for image in stored_on(session, node).await.unwrap_or_default() {
+    let images = stored_on(session, node).await;
+    for image in session.checked("which images only this node has", images).unwrap_or_default() {
         if image.nodes.is_empty() && image.lost_nodes == [node] {
             let what = format!("{node} has the only copy of {}; to keep it, start the node's agent first", image.name);
             session.note_toned("warning: ", Tone::Busy, &what);

@@ -11,6 +11,9 @@ mod volumes;
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
+use crate::commands::admin::settings;
+use crate::commands::apps::data::{backups, recovery};
+use crate::commands::apps::volume;
 use crate::error::{Error, Kind, Result};
 use crate::output::table::{Table, Tone};
 use crate::text;
@@ -30,7 +33,8 @@ pub struct Doctor {
 }
 
 const AFTER_HELP: &str = "\
-✓ marks a passed check, ! a warning and ✗ a problem. The exit code is 1 if there are problems, and 0 otherwise.";
+✓ marks a passed check, ! a warning and ✗ a problem. The exit code is 1 if there are problems, and 0 otherwise. \
+A check whose request fails is a problem, or a warning if your token does not allow it.";
 
 impl Doctor {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -59,23 +63,17 @@ impl Doctor {
             let list: Option<v3::DeploymentList> = fetch(session, "deployments", "/v3/deployments", unchecked).await;
             seen.deployments = list.map(|it| it.deployments);
             seen.queue = fetch(session, "apps", "/v2/queue", unchecked).await.map(|it: v2::Queue| it.queue);
-            let apps = session.request::<v3::AppSummaryList>(Request::get("/v3/apps")).await;
-            seen.published = isolation::published_apps(session).await;
-            // Older servers have neither.
-            seen.routes = session.request(Request::get("/v3/routes")).await.map(|it| it.0).unwrap_or_default();
-            let gateways = session.request::<v3::GatewayList>(Request::get("/v3/gateways")).await;
-            seen.gateways = gateways.map(|it| it.0.gateways).unwrap_or_default();
-            seen.apps = apps.map(|it| it.0.apps).unwrap_or_default();
-            seen.data_backups = crate::commands::apps::data::backups::fetch_list(session, "/").await;
-            seen.volumes = crate::commands::apps::volume::fetch(session, "/").await.unwrap_or_default().volumes;
-            // Older servers have none, and only operators may read them.
-            seen.settings = crate::commands::admin::settings::fetch(session, true).await.unwrap_or_default().0;
-            match crate::commands::apps::data::recovery::fetch(session, "/").await {
-                Ok(steps) => seen.recovery = steps,
-                Err(err) => seen.unchecked.push(("recovery", err.message.into())),
-            }
-            let list = session.request::<v3::CertificateList>(Request::get("/v3/certificates")).await;
-            seen.certificates = list.map(|it| it.0.certificates).unwrap_or_default();
+            seen.apps = optional("apps", get::<v3::AppSummaryList>(session, "/v3/apps").await, unchecked).apps;
+            seen.published = optional("isolation", isolation::published_apps(session).await, unchecked);
+            seen.routes = optional("routes", get(session, "/v3/routes").await, unchecked);
+            seen.gateways =
+                optional("routes", get::<v3::GatewayList>(session, "/v3/gateways").await, unchecked).gateways;
+            seen.data_backups = optional("data", backups::fetch_list(session, "/").await, unchecked);
+            seen.volumes = optional("volumes", volume::fetch(session, "/").await, unchecked).volumes;
+            seen.settings = optional("store", settings::fetch(session, true).await, unchecked).0;
+            seen.recovery = optional("recovery", recovery::fetch(session, "/").await, unchecked);
+            let list = get::<v3::CertificateList>(session, "/v3/certificates").await;
+            seen.certificates = optional("certificates", list, unchecked).certificates;
         }
         seen.servers = servers;
         if self.local {
@@ -90,10 +88,23 @@ async fn fetch<T: DeserializeOwned>(
     session: &Session<'_>,
     check: &'static str,
     path: &str,
-    unchecked: &mut Vec<(&'static str, String)>,
+    unchecked: &mut Vec<(&'static str, Error)>,
 ) -> Option<T> {
-    let response = session.request::<T>(Request::get(path)).await;
-    response.map(|it| it.0).map_err(|err| unchecked.push((check, err.message.into()))).ok()
+    get(session, path).await.map_err(|error| unchecked.push((check, error))).ok()
+}
+
+/// Returns the data of a feature that older servers lack. Any other failure is recorded.
+fn optional<T: Default>(check: &'static str, response: Result<T>, unchecked: &mut Vec<(&'static str, Error)>) -> T {
+    response.unwrap_or_else(|error| {
+        if error.kind != Kind::NotFound {
+            unchecked.push((check, error));
+        }
+        T::default()
+    })
+}
+
+async fn get<T: DeserializeOwned>(session: &Session<'_>, path: &str) -> Result<T> {
+    Ok(session.request(Request::get(path)).await?.0)
 }
 
 fn print(session: &mut Session<'_>, findings: &[Finding]) -> Result<()> {

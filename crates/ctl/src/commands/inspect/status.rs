@@ -62,6 +62,11 @@ struct AttentionItem<'a> {
 }
 
 impl<'a> AttentionItem<'a> {
+    fn unchecked(id: &'a str) -> Self {
+        let (status_text, next) = ("not fully checked".to_owned(), Some("ekiden cluster doctor"));
+        Self { id, status: "not-checked", status_text, since: None, restarts: 0, next }
+    }
+
     fn of_app(it: &'a AppSummary) -> Option<Self> {
         let AppStatus { status, since, restarts, .. } = &it.how;
         let is_fine = matches!(status.as_str(), "running" | "deploying" | "idle" | "suspended" | "sleeping" | "waking")
@@ -150,12 +155,21 @@ async fn print_cluster(session: &mut Session<'_>, group: &str) -> Result<()> {
     let steps = recovery::fetch(session, group).await?;
     troubles.extend(steps.iter().map(AttentionItem::of_recovery));
     // The first release does not list its servers.
-    let servers = session.request::<MemberList>(Request::get("/v3/members")).await.ok();
-    troubles.extend(servers.iter().flat_map(|(list, _)| &list.members).filter_map(AttentionItem::of_server));
-    let gateways = session.request::<GatewayList>(Request::get("/v3/gateways")).await.ok();
-    troubles.extend(gateways.iter().flat_map(|(list, _)| &list.gateways).filter_map(AttentionItem::of_gateway));
+    let servers = session.request::<MemberList>(Request::get("/v3/members")).await;
+    let servers = session.checked("the servers", servers.map(|(list, _)| list.members));
+    troubles.extend(servers.iter().flatten().filter_map(AttentionItem::of_server));
+    let gateways = session.request::<GatewayList>(Request::get("/v3/gateways")).await;
+    let gateways = session.checked("the gateways", gateways.map(|(list, _)| list.gateways));
+    troubles.extend(gateways.iter().flatten().filter_map(AttentionItem::of_gateway));
     let backups = backups::fetch_list(session, group).await;
-    troubles.extend(backups::problems(&backups).map(|(app, problem)| AttentionItem::of_backup(app, problem)));
+    let backups = session.checked("the backups", backups);
+    let problems = backups.iter().flat_map(backups::problems);
+    troubles.extend(problems.map(|(app, problem)| AttentionItem::of_backup(app, problem)));
+    let routes = if session.is_json() { Ok(Vec::new()) } else { urls::fetch(session, &[group]).await };
+    let routes = session.checked("the routes", routes);
+    if servers.is_none() || gateways.is_none() || backups.is_none() || routes.is_none() {
+        troubles.push(AttentionItem::unchecked(group));
+    }
     if session.is_json() {
         let attention =
             troubles.iter().map(|it| json!({ "id": it.id, "status": it.status, "next": it.explain_command() }));
@@ -166,7 +180,7 @@ async fn print_cluster(session: &mut Session<'_>, group: &str) -> Result<()> {
             "attention": attention.collect::<Vec<Value>>(),
         }));
     }
-    let routes = urls::of(session, &[group]).await;
+    let routes = routes.unwrap_or_default();
     let mut glance = String::new();
     let mut line = |name: &str, value: &str| {
         writeln!(glance, "{name:<8}{}", text::line(value)).expect("writing to a String cannot fail");
@@ -265,7 +279,10 @@ async fn print_app(session: &mut Session<'_>, app: &AppSummary, value: &Value) -
     if let Some(deployment) = &app.deployment {
         field("deployment", deployment.clone());
     }
-    let backups = backups::fetch_list(session, &app.id).await;
+    let backups = backups::fetch_list(session, &app.id).await.unwrap_or_else(|error| {
+        field("backup", format!("not checked: {}", error.message));
+        wire::v3::BackupList::default()
+    });
     for backup in &backups.backups {
         field("backup", backups::summary(backup, now_ms));
     }

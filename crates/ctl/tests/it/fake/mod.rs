@@ -169,7 +169,12 @@ impl Script {
             if request.starts_with("GET /v3/recovery?") {
                 return (200, String::new(), r#"{"steps":[]}"#.to_owned());
             }
-            if request == "GET /v3/images" {
+            let route = request.split('?').next().and_then(|path| path.strip_prefix("GET /v3/")).unwrap_or_default();
+            if route == "volumes" {
+                return (200, String::new(), serde_json::json!(wire::v3::VolumeList::default()).to_string());
+            }
+            let optional = "apps backups certificates environments gateways images members policies routes settings";
+            if optional.split(' ').any(|name| name == route) {
                 return (404, String::new(), r#"{"message":"an earlier release has no such route"}"#.to_owned());
             }
             return (500, String::new(), format!(r#"{{"message":"no scripted response for {request}"}}"#));

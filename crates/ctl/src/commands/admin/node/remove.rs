@@ -27,13 +27,14 @@ impl Remove {
         let reported = session.request_empty(Request::delete(super::path(&self.id))).await;
         reported.map_err(|err| match err.kind {
             Kind::Locked => {
-                err.hint("stop its agent first; if most nodes are unresponsive, see `ekiden node breaker show`")
+                err.hint("stop its agent and wait until the node is lost; if most nodes are unresponsive, see `ekiden node breaker show`")
             }
             _ => err,
         })?;
         session.note(&format!("{} removed", self.id));
         // The node is removed, so a failure here must not fail the command.
-        let steps = recovery::fetch(session, "/").await.unwrap_or_default();
+        let steps = recovery::fetch(session, "/").await;
+        let steps = session.checked("which apps now lack their data", steps).unwrap_or_default();
         recovery::print(session, &steps);
         change::done(session, "forgotten")
     }

@@ -52,7 +52,8 @@ impl Show {
             return Ok(());
         }
         // Older servers do not list volumes, and the rest is useful without them.
-        let volumes = volume::fetch(session, &info.app.id).await.unwrap_or_default().volumes;
+        let volumes = volume::fetch(session, &info.app.id).await;
+        let volumes = session.checked("its volumes", volumes).unwrap_or_default().volumes;
         let tables = [task::table(session, &info.tasks.unwrap_or_default()), volume::table(session, &volumes)];
         for table in tables.iter().filter(|it| !it.is_empty()) {
             session.data("\n")?;

@@ -2,6 +2,7 @@
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
+use crate::error::Result;
 use crate::text;
 use std::time::Duration;
 use wire::v3::{AppBackup, BackupList, BackupVerification, ContinuousBackup, Verification};
@@ -19,9 +20,9 @@ pub(crate) struct Problem {
 }
 
 /// Returns the backup status of the apps at or under `path`. Older servers have none.
-pub(crate) async fn fetch_list(session: &Session<'_>, path: &str) -> BackupList {
-    let list = session.request::<BackupList>(Request::get("/v3/backups").with("app", path)).await;
-    list.map(|it| it.0).unwrap_or_default()
+pub(crate) async fn fetch_list(session: &Session<'_>, path: &str) -> Result<BackupList> {
+    let list = session.request_optional::<BackupList>(Request::get("/v3/backups").with("app", path)).await?;
+    Ok(list.unwrap_or_default().0)
 }
 
 /// Returns the most serious problem of an app's backups.

@@ -58,6 +58,7 @@ impl List {
             session.note(&describe_window(window));
         }
         let status = backups::fetch_list(session, &self.name.as_deref().map_or("/".to_owned(), text::app_id)).await;
+        let status = session.checked("the scheduled backups", status).unwrap_or_default();
         for backup in &status.continuous {
             let (app, summary) = (&backup.app, backups::continuous_summary(backup, session.now_ms()));
             session.note(&match backups::continuous_problem(backup) {

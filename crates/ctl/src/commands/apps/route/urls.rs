@@ -63,16 +63,21 @@ pub(crate) fn note_local_ca(session: &mut Session<'_>, routes: &[Route]) {
 /// Returns the routes of these apps or groups. Errors give none: older servers have no routes, and the caller's output
 /// is useful without them.
 pub(crate) async fn of(session: &Session<'_>, paths: &[impl AsRef<str>]) -> Vec<Route> {
+    fetch(session, paths).await.unwrap_or_default()
+}
+
+/// Returns the routes of these apps or groups.
+pub(crate) async fn fetch(session: &Session<'_>, paths: &[impl AsRef<str>]) -> crate::error::Result<Vec<Route>> {
     if paths.is_empty() {
-        return Vec::new();
+        return Ok(Vec::new());
     }
     let filters = paths.iter().filter(|_| paths.len() <= FILTERS_MAX);
     let request = filters.fold(Request::get("/v3/routes"), |request, it| request.with("app", it.as_ref()));
-    let mut routes = session.request::<RouteList>(request).await.map(|it| it.0.routes).unwrap_or_default();
+    let mut routes = session.request::<RouteList>(request).await?.0.routes;
     let covers = |path: &str, app: &str| {
         app.strip_prefix(path.trim_end_matches('/')).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     };
     // Without an edge, a port has no address.
     routes.retain(|route| paths.iter().any(|it| covers(it.as_ref(), &route.app)) && !route.url.contains("://*:"));
-    routes
+    Ok(routes)
 }

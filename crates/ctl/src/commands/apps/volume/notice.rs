@@ -69,13 +69,13 @@ pub(crate) async fn removal(session: &mut Session<'_>, path: &str, is_removed: i
     }
 }
 
-/// Warns that the selected volumes among those of `request` are about to be destroyed. Returns whether there are any.
+/// Warns that the selected volumes among those of `request` are about to be destroyed. Returns whether there may be any.
 pub(crate) async fn destruction(
     session: &mut Session<'_>,
     request: Request,
     is_destroyed: impl Fn(&StoredVolume) -> bool,
 ) -> bool {
-    let volumes = lookup(session, request).await.unwrap_or_default().volumes;
+    let Some(VolumeList { volumes, .. }) = lookup(session, request).await else { return true };
     warn_destroyed(session, volumes.iter().filter(|it| is_destroyed(it)));
     volumes.iter().any(is_destroyed)
 }
@@ -128,17 +128,13 @@ pub(super) fn warn_destroyed<'a>(session: &mut Session<'_>, volumes: impl IntoIt
     }
 }
 
-/// Lists volumes for a notice. Warns if the route is missing; the next request reports any other error.
+/// Lists volumes for a notice, and warns if that fails.
 async fn lookup(session: &mut Session<'_>, request: Request) -> Option<VolumeList> {
-    match session.request::<VolumeList>(request).await {
-        Ok((list, _)) => Some(list),
-        Err(error) => {
-            if error.kind == Kind::NotFound {
-                warn(session, "this server is too old to retain volumes; any affected volumes are destroyed");
-            }
-            None
-        }
+    let list = session.request::<VolumeList>(request).await.map(|(list, _)| list);
+    if list.as_ref().is_err_and(|error| error.kind == Kind::NotFound) {
+        warn(session, "this server is too old to retain volumes; any affected volumes are destroyed");
     }
+    session.checked("which volumes this affects", list)
 }
 
 fn warn(session: &mut Session<'_>, line: &str) {

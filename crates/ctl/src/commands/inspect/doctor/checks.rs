@@ -4,6 +4,7 @@ use super::apps;
 use super::routes;
 use crate::commands::apps::cert;
 use crate::commands::apps::data::backups::problems;
+use crate::error::{Error, Kind};
 use crate::follow::declines_everywhere;
 use crate::text;
 use crate::version::Build;
@@ -50,7 +51,7 @@ pub(super) struct ClusterData {
     /// The isolated apps that publish ports, each with its environment or isolated group.
     pub(super) published: Vec<(String, String)>,
     /// The checks whose data the server did not return, and why.
-    pub(super) unchecked: Vec<(&'static str, String)>,
+    pub(super) unchecked: Vec<(&'static str, Error)>,
     /// The results of the local checks.
     pub(super) machine: Vec<(&'static str, Result<String, String>)>,
     /// The CLI's version.
@@ -225,8 +226,9 @@ pub(super) fn run_checks(seen: &ClusterData) -> Vec<Finding> {
     all.extend(dropped_settings(seen));
     all.extend(isolation(seen));
     all.extend(route_health(seen));
+    all.retain(|found| found.status != Severity::Well || seen.unchecked.iter().all(|(check, _)| *check != found.check));
     // Without a leader every other request fails too, so those failures are noise.
-    if all.iter().all(|it| it.status != Severity::Wrong) {
+    if seen.nodes.is_some() || seen.queue.is_some() || all.iter().all(|it| it.status != Severity::Wrong) {
         all.extend(unchecked(seen));
     }
     all.extend(seen.machine.iter().flat_map(|(name, it)| machine(name, it)));
@@ -455,13 +457,19 @@ fn deployments(deployments: &[v3::Deployment], now_ms: u64) -> Vec<Finding> {
 }
 
 fn unchecked(seen: &ClusterData) -> impl Iterator<Item = Finding> {
-    // A token for one group cannot see the servers, but a check without the apps proves nothing.
-    let status = if seen.queue.is_none() { Severity::Wrong } else { Severity::Odd };
-    seen.unchecked.iter().map(move |(check, why)| Finding {
-        check,
-        status,
-        what: format!("not checked: {why}"),
-        remedy: Some("check your access with `ekiden auth whoami`, then try again".to_owned()),
+    seen.unchecked.iter().map(|(check, error)| {
+        // A token for one group cannot see the servers, but a check without the apps proves nothing.
+        let is_expected = matches!(error.kind, Kind::Denied | Kind::NotFound) && seen.queue.is_some();
+        let remedy = match error.kind {
+            Kind::Denied => "check your access with `ekiden auth whoami`, then try again",
+            _ => "try again; if it keeps failing, see the leader's log",
+        };
+        Finding {
+            check,
+            status: if is_expected { Severity::Odd } else { Severity::Wrong },
+            what: format!("not checked: {}", error.message),
+            remedy: Some(remedy.to_owned()),
+        }
     })
 }
 
@@ -649,9 +657,12 @@ mod tests {
                 },
                 &["✗ apps: /db is crash-looping (0/0 running)"],
             ),
-            (|it| it.unchecked.push(("members", "denied".to_owned())), &["! members: not checked: denied"]),
             (
-                |it| (it.queue, it.unchecked) = (None, vec![("apps", "denied".to_owned())]),
+                |it| it.unchecked.push(("members", Error::new(Kind::Denied, "denied"))),
+                &["! members: not checked: denied"],
+            ),
+            (
+                |it| (it.queue, it.unchecked) = (None, vec![("apps", Error::new(Kind::Denied, "denied"))]),
                 &["✗ apps: not checked: denied"],
             ),
             (

@@ -2,20 +2,21 @@
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
+use crate::error::Result;
 use serde_json::Value;
 
-/// Returns each such app with its environment or isolated group. Data that the server does not return counts as empty.
-pub(super) async fn published_apps(session: &Session<'_>) -> Vec<(String, String)> {
+/// Returns each such app with its environment or isolated group.
+pub(super) async fn published_apps(session: &Session<'_>) -> Result<Vec<(String, String)>> {
     let get = async |path: &'static str| {
-        session.request::<Value>(Request::get(path)).await.map(|it| it.0).unwrap_or_default()
+        session.request_optional::<Value>(Request::get(path)).await.map(|found| found.unwrap_or_default().0)
     };
-    let (policies, environments) = (get("/v3/policies").await, get("/v3/environments").await);
+    let (policies, environments) = (get("/v3/policies").await?, get("/v3/environments").await?);
     let isolated = paths(list(&policies["policies"]).filter(|it| it["isolated"] == true));
     let environments = paths(list(&environments["environments"]));
     if isolated.is_empty() && environments.is_empty() {
-        return Vec::new();
+        return Ok(Vec::new());
     }
-    find(&get("/v2/apps").await, &isolated, &environments)
+    Ok(find(&get("/v2/apps").await?, &isolated, &environments))
 }
 
 /// In environments, only apps with data are reported, since a preview's web app is meant to be visited.
