@@ -90,6 +90,7 @@ impl State {
         change.record_drift_authors();
         change.update_sleep();
         change.update_volumes();
+        change.review_lost_instances();
         change.update_status_histories();
         Ok(change.applied)
     }

@@ -106,7 +106,7 @@ pub fn endpoints(state: &State, app: &App) -> Vec<Endpoint> {
     let is_primary =
         |it: &Instance| app.replication.as_ref().is_some_and(|roles| Some(roles.primary) == it.reservation);
     let (mut chosen, others): (Vec<_>, Vec<_>) =
-        serving.partition(|it| (it.goal == Goal::Run && !state.is_unreachable(it)) || is_primary(it));
+        serving.partition(|it| (!state.must_stop(it) && !state.is_unreachable(it)) || is_primary(it));
     if chosen.is_empty() && !others.is_empty() {
         let stands_in = may_use_replaced(state, app);
         let is_usable = |it: &&Arc<Instance>| {

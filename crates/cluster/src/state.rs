@@ -21,6 +21,7 @@ pub(crate) mod needed_images;
 pub(crate) mod release_jobs;
 pub mod replicas;
 pub mod restore;
+mod returned;
 pub mod rollback;
 mod route_options;
 pub mod routes;
@@ -45,9 +46,9 @@ use model::gateway::GatewayInfo;
 use model::protocol::Assignment;
 use model::{
     App, AppId, AppSpec, AppVersion, ClusterId, ClusterTime, Comparison, CompletedRequest, Deployment, DeploymentId,
-    Environment, Gap, Goal, Group, GroupSpec, Hash128, Instance, InstanceId, Lock, LockId, Member, Node, NodeId,
-    PathId, PerfReport, PodCommand, Policy, Release, Reservation, RevocationList, RunPolicy, RunSpec, Secret, Settings,
-    Shared, StopReason, Timestamp, Token, Tombstone, Trust, Version,
+    Environment, Gap, Group, GroupSpec, Hash128, Instance, InstanceId, Lock, LockId, Member, Node, NodeId, PathId,
+    PerfReport, PodCommand, Policy, Release, Reservation, RevocationList, RunPolicy, RunSpec, Secret, Settings, Shared,
+    Timestamp, Token, Tombstone, Trust, Version,
 };
 use restore::Restore;
 use routes::RouteIndex;
@@ -661,35 +662,6 @@ impl State {
         let given = self.apps.get(&instance.app).and_then(|it| it.current.spec.policy.kill_grace_ms);
         let grace_ms = given.unwrap_or(KILL_GRACE_MS);
         if instance.expedited { grace_ms.min(KILL_GRACE_MS) } else { grace_ms }
-    }
-
-    /// Returns whether an instance must stop now. A healthy instance that was replaced while its node was lost keeps
-    /// running after the node returns, until enough others are healthy.
-    pub fn must_stop(&self, instance: &Instance) -> bool {
-        let is_needed = |app: &Arc<App>| {
-            let serves = app.is_instance_healthy(instance) && !self.is_unreachable(instance);
-            let Tally { new, old, .. } = self.tally(app);
-            // If replacements are still unplaced or an update limits the count, stop it to free capacity.
-            let n_there = new.staged + new.running + old.staged + old.running;
-            let are_placed = !app.is_rolling_out() && n_there >= app.desired_count();
-            serves && are_placed && new.serving + old.serving < app.desired_count()
-        };
-        match instance.goal {
-            Goal::Run => false,
-            // The volume that it shares may have been replaced too.
-            Goal::Stop(StopReason::Lost) if instance.shared.is_empty() => {
-                !self.live_app(&instance.app).is_some_and(is_needed)
-            }
-            Goal::Stop(_) => true,
-        }
-    }
-
-    /// Returns the instances that were replaced while their nodes were lost and whose nodes have returned. For these,
-    /// [`State::must_stop`] depends on other instances.
-    pub fn returned_instances(&self, app: &AppId) -> impl Iterator<Item = &Arc<Instance>> {
-        let is_back = |it: &Instance| it.goal == Goal::Stop(StopReason::Lost) && !self.is_unreachable(it);
-        let kinds = self.kinds(app).filter(move |it| is_back(it.2));
-        kinds.flat_map(|it| it.1.ids()).filter_map(|it| self.instances.get(it))
     }
 
     /// Returns the assignment for an instance's agent.

@@ -31,6 +31,9 @@ impl Check for Lifecycle {
                 for event in taken.result.iter().flat_map(|it| &it.events) {
                     match event {
                         Event::InstanceStopping { instance } => drop(self.stop_requested.insert(instance.id)),
+                        Event::InstanceReassigned { instance } if instance.is_desired() => {
+                            self.stop_requested.remove(&instance.id);
+                        }
                         Event::InstanceRemoved { instance } => self.check_removed(instance.id, &taken.entry.command)?,
                         _ => {}
                     }

@@ -5,6 +5,7 @@
 
 mod agreement;
 mod app_status;
+mod availability;
 mod backoff;
 mod breaker;
 mod canaries;
@@ -303,6 +304,7 @@ impl Checks {
             Box::<capacity::Capacity>::default(),
             Box::<dependencies::DependencyOrder>::default(),
             Box::<update_limits::UpdateLimits>::default(),
+            Box::<availability::Availability>::default(),
             Box::<pause::Pause>::default(),
             Box::<idempotency::Idempotency>::default(),
             Box::<locks::Locks>::default(),

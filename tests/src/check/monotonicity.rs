@@ -3,7 +3,7 @@
 
 use super::{Check, SimEvent, host_of};
 use crate::sim::machine::AppliedEntry;
-use cluster::{ClusterTime, Condition, Event, Goal, State, Version};
+use cluster::{ClusterTime, Condition, Event, Goal, State, StopReason, Version};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
@@ -100,9 +100,10 @@ fn check_instances(before: &State, after: &State) -> Result<(), String> {
             continue;
         }
         let goals = match (old.goal, new.goal) {
+            // A stop on a lost node is withdrawn or confirmed later.
+            (Goal::Run | Goal::Stop(StopReason::Lost), _) => true,
             (Goal::Stop(a), Goal::Stop(b)) => a == b,
             (Goal::Stop(_), Goal::Run) => false,
-            (Goal::Run, _) => true,
         };
         let far = |it: &Condition| match it {
             Condition::Staging => 0,

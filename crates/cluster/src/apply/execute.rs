@@ -300,7 +300,7 @@ impl Applier<'_> {
                 }
             }
         }
-        self.stop(&instance, reason);
+        self.stop(&instance, self.recorded_stop_reason(&instance, reason));
         true
     }
 

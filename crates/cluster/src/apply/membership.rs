@@ -6,3 +6,4 @@ pub(crate) mod members;
 pub(crate) mod moves;
 pub(crate) mod nodes;
 pub(crate) mod orphans;
+mod returned;

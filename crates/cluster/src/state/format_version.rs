@@ -101,6 +101,9 @@ pub(crate) const NEVER_HEALTHY: u32 = 8;
 /// The lost nodes counted by the node-loss circuit breaker survive a leader change.
 pub(crate) const BREAKER_STATE: u32 = 9;
 
+/// An instance that was given up on a lost node is reinstated if it returns while its app needs it.
+pub const REINSTATEMENTS: u32 = 13;
+
 /// An instance that vanished through no fault of its own causes no backoff.
 pub(crate) const NO_BACKOFF_ON_HOST_FAILURE: u32 = 10;
 

@@ -9,6 +9,7 @@ pub(crate) mod failing;
 pub(crate) mod placing;
 pub(crate) mod rebalancing;
 pub(crate) mod replacement_throttle;
+mod returning;
 pub(crate) mod right_sizing;
 pub(crate) mod start_failures;
 pub(crate) mod status;

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 /// One placed copy of an app.
 ///
 /// Only control plane commands write [`Instance::goal`], and only agent reports write [`Instance::condition`]. Neither
-/// ever moves backward.
+/// moves backward, except that a stop for [`StopReason::Lost`] can be withdrawn.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Instance {
     /// Its ID, which is also its container's name.
@@ -86,7 +86,7 @@ pub struct Since {
     pub ready: Option<ClusterTime>,
 }
 
-/// An instance's desired state. It only ever changes from run to stop.
+/// An instance's desired state. A stop is final, unless its reason is [`StopReason::Lost`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Goal {
     /// It should be running.
@@ -110,7 +110,7 @@ pub enum StopReason {
     Unhealthy,
     /// It exited on its own, and its container must be removed.
     Ended,
-    /// Its node was lost, and another instance took its place.
+    /// It was given up while its node was lost. If the node returns, it stops only once its app does not need it.
     Lost,
     /// It did not start in time.
     Stuck,

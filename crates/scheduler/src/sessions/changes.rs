@@ -73,12 +73,16 @@ impl Sessions {
         let mut mark = |app: &AppId| state.returned_instances(app).for_each(|it| self.mark_instance_changed(it));
         match event {
             Event::AppPut { version, .. } => mark(&version.spec.id),
+            Event::PlacementFailed { app, .. }
+            | Event::CanaryChanged { app, .. }
+            | Event::AppAutoscaled { app, .. }
+            | Event::SleepChanged { app, .. } => mark(app),
             Event::DeploymentStarted { deployment } => deployment.changes.keys().for_each(mark),
             Event::InstanceChanged { instance }
             | Event::InstanceReady { instance }
             | Event::InstanceStopping { instance }
             | Event::HealthChanged { instance, .. } => mark(&instance.app),
-            Event::NodeChanged { node } if node.is_lost() => state.instances_on(node).for_each(|it| mark(&it.app)),
+            Event::NodeChanged { node } => state.instances_on(node).for_each(|it| mark(&it.app)),
             _ => {}
         }
     }

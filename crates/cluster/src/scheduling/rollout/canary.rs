@@ -92,7 +92,7 @@ pub(crate) fn wanted_new(app: &App, canary: &Canary) -> u32 {
 }
 
 /// Returns the full size of the old version. A count in the new definition applies only to the new version.
-fn wanted_old(app: &App, canary: &Canary) -> u32 {
+pub(crate) fn wanted_old(app: &App, canary: &Canary) -> u32 {
     let baseline = app.versions.get(&canary.baseline).filter(|_| !canary.is_scaled && app.autoscale().is_none());
     baseline.map_or_else(|| app.desired_count(), |it| app.instance_count_of(it).max(1))
 }
