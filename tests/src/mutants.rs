@@ -52,6 +52,10 @@ pub enum Mutant {
     ClaimsRemoved,
     /// Unresponsive nodes are never marked lost.
     NeverLosesNodes,
+    /// A returning node stops its given-up instances, even if no other is healthy.
+    StopsReturned,
+    /// The leader does not wait for an agent that has announced its restart.
+    IgnoresRestarts,
     /// The leader's clock is frozen, so delays never expire.
     ForgetsDelays,
     /// Agents' reports about other nodes' instances are accepted.
@@ -223,6 +227,8 @@ impl Mutant {
         (Self::StartsTwins, &["uniqueness"], 1),
         (Self::ClaimsRemoved, &["lifecycle"], 1),
         (Self::NeverLosesNodes, &["progress"], 1),
+        (Self::StopsReturned, &["availability"], 1),
+        (Self::IgnoresRestarts, &["contact"], 1),
         (Self::ForgetsDelays, &["progress"], 1),
         (Self::BelievesAnybody, &["lifecycle"], 1),
         (Self::TimeGoesBack, &["monotonicity"], 1),

@@ -183,6 +183,8 @@ pub struct Config {
     pub data_dir: PathBuf,
     /// The socket of the node's gateway, which need not exist.
     pub gateway_socket: PathBuf,
+    /// Whether the agent asks the leader to wait for it when it stops.
+    pub announces_restart: bool,
     /// Attributes for use in constraints.
     pub attributes: BTreeMap<String, String>,
     /// Directories under which apps may mount host volumes.
@@ -332,6 +334,7 @@ impl Args {
             servers: self.servers,
             data_dir,
             gateway_socket,
+            announces_restart: true,
             attributes,
             volumes_allowed: self.volumes_allowed,
             volume_drivers: self.volume_drivers,

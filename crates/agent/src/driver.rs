@@ -134,7 +134,7 @@ impl Driver {
     }
 
     /// Runs until `shutdown`. Containers keep running afterwards.
-    pub(crate) async fn run(mut self, shutdown: CancellationToken) {
+    pub(crate) async fn run(mut self, shutdown: CancellationToken, announces_restart: bool) {
         let mut keep_at: Option<Instant> = None;
         let mut pulse = interval(LIVENESS_INTERVAL);
         pulse.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -177,6 +177,9 @@ impl Driver {
             log_save_result(kept);
         } else {
             tracing::warn!("the disk is unresponsive; the latest assignments may not be saved");
+        }
+        if announces_restart && self.agent.cluster().is_some() {
+            crate::restart::announce(self.outbox.take(), &mut self.inbox).await;
         }
     }
 

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | [`config`], `state` | Configuration, and the data directory |
 //! | `driver` | The event loop, which performs each [`agent_core::Output`] |
-//! | `connection`, `known_servers`, `renewal` | The control plane connection, server addresses and certificate renewal |
+//! | `connection`, `known_servers`, `renewal`, `restart` | The control plane connection, server addresses, certificate renewal and restart announcements |
 //! | `query_handler`, `exec`, `tunnel` | Queries from servers, exec sessions, forwarded ports and file copies |
 //! | `docker`, [`inventory`] | The Docker client, and listing the containers of all agents |
 //! | `disk`, `image_gc` | Docker's disk usage, and removal of unused images |
@@ -49,6 +49,7 @@ mod programs;
 mod query_handler;
 mod renewal;
 mod replica;
+mod restart;
 mod state;
 mod stats;
 #[cfg(test)]
@@ -315,7 +316,7 @@ pub async fn run(
         is_saving: false,
         is_stalled: false,
     };
-    driver.run(shutdown).await;
+    driver.run(shutdown, config.announces_restart).await;
     data.stop_archivers();
     data.stop_verification().await;
     tasks.shutdown().await;

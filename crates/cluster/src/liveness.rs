@@ -101,6 +101,10 @@ const MAX_EXTENDED_MS: u64 = 30_000;
 /// Heartbeats count as regular after this long, or the heartbeat timeout if longer, without a late one.
 const REGULAR_FOR_MS: u64 = 60_000;
 
+/// How long an agent that has announced a restart may stay away. It is shorter than the time after which a database's
+/// primary fails over although its standbys hear from it.
+const RESTART_MS: u64 = 20_000;
+
 /// The lower bound for the shortened timeout. A virtual machine can pause for this long.
 const MIN_TIMEOUT_MS: u64 = 2_000;
 
@@ -251,6 +255,12 @@ impl Liveness {
                 self.timed_out.insert(node);
             }
         }
+        // An announced restart extends the timeout. It is in the state, so a new leader honors it too.
+        let restarts = self.timed_out.iter().filter_map(|id| Some((id.clone(), self.restart_deadline(state, id)?)));
+        for (node, deadline) in restarts.filter(|(_, deadline)| *deadline > now).collect::<Vec<_>>() {
+            self.timed_out.remove(&node);
+            self.deadlines.set(node, deadline);
+        }
         self.timed_out.retain(|it| state.node(it).is_some());
         let is_alive = |it: &NodeId| state.node(it).is_some_and(|it| !it.is_lost());
         let mut lost: Vec<NodeId> = self.timed_out.iter().filter(|it| is_alive(it)).cloned().collect();
@@ -317,6 +327,13 @@ impl Liveness {
                 .min(MAX_EXTENDED_MS.max(self.loss_after_ms)),
         };
         since.plus_ms(timeout_ms.max(lenience_ms))
+    }
+
+    /// Returns when an announced restart is overdue. Nothing waits for the agent of a drained node.
+    fn restart_deadline(&self, state: &State, id: &NodeId) -> Option<Timestamp> {
+        let node = state.node(id)?;
+        let is_drained = node.drains() && node.instances.is_empty();
+        (node.is_restarting() && !is_drained).then(|| self.base_timeout(id).0.plus_ms(RESTART_MS))
     }
 
     /// Returns the start and length of a node's timeout, before any extension for late heartbeats.

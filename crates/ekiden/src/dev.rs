@@ -97,6 +97,8 @@ pub(crate) async fn run(
     agent.data.store = config.snapshot_store;
     agent.data.key_file = config.snapshot_key_file;
     let mut agent = agent.check().context("invalid agent configuration")?;
+    // The server stops with it.
+    agent.announces_restart = false;
 
     let mut warnings = listeners.as_ref().map(|it| it.warnings.clone()).unwrap_or_default();
     if config.data_dir.is_none() {

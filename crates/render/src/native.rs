@@ -48,7 +48,7 @@ pub fn node(state: &State, held: Option<&OpenBreaker>, it: &Node, with_tasks: bo
         attributes: description.attributes.clone(),
         versions: description.versions.clone(),
         n_instances: it.instances.len() as u32,
-        conditions: it.conditions().into_iter().map(|(kind, message)| condition(it, kind, message)).collect(),
+        conditions: it.problems().into_iter().map(|(kind, message)| condition(it, kind, message)).collect(),
         orphans: orphans(it).collect(),
         tasks: with_tasks
             .then(|| state.instances_on(it).filter(|it| is_listed(it)).map(|it| task(state, it)).collect()),

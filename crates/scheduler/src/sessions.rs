@@ -250,6 +250,8 @@ struct NodeEntry {
     clock: Option<NodeClock>,
     /// The agent is not acknowledging its assignments.
     stalled: bool,
+    /// The agent is too old to announce a restart.
+    stops_unannounced: bool,
     /// The pending write of these conditions to the log.
     degrade: Option<Attempt>,
 }
@@ -416,6 +418,12 @@ impl Sessions {
         }
         if let Phase::Open { node } = phase {
             self.detach(&node, link);
+            // The upgrade of such an agent shows only as a closed connection. A host without power closes none.
+            if let Some(entry) = self.nodes.get_mut(&node).filter(|entry| entry.stops_unannounced) {
+                entry.degraded_reason = Some(model::NodeCondition::RESTARTING.to_owned());
+                entry.degrade.get_or_insert(Attempt::RetryAt(clock));
+                self.update_alarm(AlarmOwner::Node(node));
+            }
         }
     }
 

@@ -19,6 +19,14 @@ pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
             }
             state.apply(entry)
         }
+        Some(Mutant::StopsReturned) if matches!(entry.command, Command::Register { .. }) => {
+            *state = edit(state, |json| {
+                for instance in values(&mut json["instances"]).filter(|instance| instance["goal"]["Stop"] == "Lost") {
+                    instance["goal"]["Stop"] = "Replaced".into();
+                }
+            });
+            state.apply(entry)
+        }
         Some(Mutant::PortsFreedOnStop) => {
             let res = state.apply(entry);
             *state = edit(state, |json| {
@@ -336,6 +344,11 @@ pub fn by_wall_clock(time: Timestamp) -> ClusterTime {
 /// Returns the distorted state that the leader plans from, if the injected bug distorts it.
 pub fn view(state: &State) -> Option<State> {
     match PLANTED.get() {
+        Some(Mutant::IgnoresRestarts) if state.nodes().any(|node| node.is_restarting()) => Some(edit(state, |json| {
+            for reason in values(&mut json["nodes"]).filter_map(|node| node.pointer_mut("/status/Degraded/reason")) {
+                *reason = "unknown".into();
+            }
+        })),
         Some(Mutant::NoFitCheck) => Some(with_double_capacity(state)),
         Some(Mutant::IgnoresMinHealth) => Some(without_min_health(state)),
         Some(Mutant::IgnoresReadiness) => Some(without_readiness_checks(state)),

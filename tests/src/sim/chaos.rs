@@ -103,6 +103,10 @@ impl World {
                 }
             }
             Fault::Agent => {
+                // Every other agent is stopped, and the rest are killed.
+                if self.now.is_multiple_of(2) {
+                    self.announce_restart(node);
+                }
                 self.stop_agent(node);
                 if self.rng.chance(self.options.renames) {
                     self.rename_node(node);

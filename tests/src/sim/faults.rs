@@ -247,6 +247,9 @@ impl Options {
                 self.container_ms = 1_500;
                 self.node_gone = false;
             }
+            Mutant::StopsReturned | Mutant::IgnoresRestarts => {
+                (self.agent_ms, self.heartbeat_timeout_ms) = (4_000, 2_000);
+            }
             Mutant::NeverLosesNodes => self.node_gone = true,
             Mutant::CountsByWallClocks => {
                 self.skew_ms = 0;

@@ -145,6 +145,8 @@ impl World {
         if mutants::is_injected(Mutant::WritesAtRest) && asks.is_empty() && self.rng.chance(100) {
             asks.push(LeaderProposal::Other(Command::Execute { steps: Vec::new() }));
         }
+        let restarting = life.state.nodes().filter(|node| node.is_restarting() && !node.drains());
+        let restarting: Vec<_> = restarting.map(|node| node.id().clone()).collect();
         // Allow 500 ms of slack: I/O that completes during a pause makes the pause look shorter.
         let listened_ms = self.now.saturating_sub(seat.listening_since) + 500;
         let any = !asks.is_empty();
@@ -155,6 +157,12 @@ impl World {
                     listened_ms,
                     least_ms: self.options.heartbeat_timeout_ms,
                 });
+                let host = self.nodes.iter().find(|host| host_of(&host.id()) == host_of(node));
+                if let Some(host) = host.filter(|_| restarting.contains(node)) {
+                    // The leader counts 20 seconds from the last message that it received, which may be older.
+                    let listened_ms = self.now - host.announced_at;
+                    self.observe(&SimEvent::LossDetected { node, listened_ms, least_ms: 15_000 });
+                }
             }
             if mutants::is_injected(Mutant::NeverLosesNodes) && matches!(ask, LeaderProposal::MarkLost(_)) {
                 continue;

@@ -64,6 +64,8 @@ pub(super) struct SimNode {
     pub(super) unread: BTreeSet<InstanceId>,
     /// Instances with a stop command. Only injected bugs read this.
     stopping: BTreeSet<InstanceId>,
+    /// When its agent last announced a restart.
+    pub(super) announced_at: u64,
     /// Whether the host is powered off.
     pub(super) off: bool,
 }
@@ -110,6 +112,7 @@ impl SimNode {
             abandoned: BTreeSet::new(),
             unread: BTreeSet::new(),
             stopping: BTreeSet::new(),
+            announced_at: 0,
             off: false,
         }
     }
@@ -192,6 +195,16 @@ impl World {
         let incarnation = node.incarnation;
         self.log(format_args!("the agent of n{n} starts"));
         self.after(1, Event::Agent { node: n, incarnation });
+    }
+
+    /// Delivers the last message of an agent that stops, if it has a working connection.
+    pub(super) fn announce_restart(&mut self, n: usize) {
+        let Some(link) = self.nodes[n].link.filter(|_| self.nodes[n].welcome) else { return };
+        if self.links.get(&link).is_some_and(|open| open.to.is_none() && self.is_linked(n, open.member)) {
+            self.nodes[n].announced_at = self.now;
+            let reason = Some(model::NodeCondition::RESTARTING.to_owned());
+            self.server_receives(link, FromAgent::Degraded { reason, consul_error: None });
+        }
     }
 
     pub(super) fn stop_agent(&mut self, n: usize) {

@@ -243,7 +243,7 @@ fn nodes(state: &State, held: Option<&OpenBreaker>) -> prometheus::Result<Vec<Ga
         for word in ["ready", "cordoned", "draining", "degraded", "silent", "lost"] {
             status.with_label_values(&[name, word]).set(f64::from(u8::from(word == is)));
         }
-        let wrong = node.conditions();
+        let wrong = node.problems();
         for kind in NodeCondition::ALL {
             let has = wrong.iter().any(|(it, _)| *it == kind);
             condition.with_label_values(&[name, kind.name()]).set(f64::from(u8::from(has)));

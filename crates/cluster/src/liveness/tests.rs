@@ -340,3 +340,31 @@ fn flapping_nodes_do_not_delay_a_loss() {
     };
     assert_eq!(losses(100, None, is_connected), [(0, 105_000)]);
 }
+
+#[test]
+fn announced_restart_delays_the_loss_for_a_bounded_time() {
+    let lost_at = |reason: &str, election_at: Option<u64>, back_at: Option<u64>| {
+        let mut state = testing::cluster_of(1);
+        let node = state.nodes().next().expect("one").id().clone();
+        let degrade = |reason| Command::Degrade { node: node.clone(), reason, consul_error: None, clock: None };
+        let mut liveness = Liveness::new(&state, 4_000, 0, Timestamp(0), ClusterTime(0));
+        liveness.record_heartbeat(node.clone(), Timestamp(100));
+        write(&mut state, degrade(Some(reason.to_owned())), 100);
+        (100..60_000).step_by(100).find(|now| {
+            if election_at == Some(*now) {
+                liveness = Liveness::new(&state, 4_000, 0, Timestamp(*now), ClusterTime(*now));
+                liveness.suspect(node.clone(), Timestamp(now + 1_000));
+            }
+            if back_at == Some(*now) {
+                liveness.record_heartbeat(node.clone(), Timestamp(*now));
+                write(&mut state, degrade(None), *now);
+            }
+            !liveness.lost(&state, Timestamp(*now)).is_empty()
+        })
+    };
+    let restarting = model::NodeCondition::RESTARTING;
+    assert_eq!(lost_at("Docker does not answer", None, None), Some(4_100));
+    assert_eq!(lost_at(restarting, None, None), Some(20_100));
+    assert_eq!(lost_at(restarting, Some(3_000), None), Some(23_000));
+    assert_eq!(lost_at(restarting, None, Some(8_000)), Some(12_000), "a power cut after the restart");
+}

@@ -123,10 +123,13 @@ fn node(name: &str) -> Value {
 
 /// Returns a cluster whose nodes `a`, `b` and `c` run servers, of which the first leads.
 fn cluster() -> FakeServer {
+    cluster_of(&["a", "b", "c"].map(node))
+}
+
+fn cluster_of(nodes: &[Value]) -> FakeServer {
     let voter = wire::v3::MemberState { role: "voter".to_owned(), ..wire::v3::MemberState::default() };
     let members = [("a", "leading"), ("b", "following"), ("c", "following")]
         .map(|(name, status)| json!({ "address": format!("{name}:8080"), "id": name.as_bytes()[0], "status": status, "state": voter }));
-    let nodes = ["a", "b", "c"].map(node);
     FakeServer::new()
         .on("GET /v3/session", 200, json!({ "needsToken": true, "role": "admin", "scope": "/" }))
         .on("GET /v3/members", 200, json!({ "members": members, "formatVersion": 13 }))
@@ -152,6 +155,17 @@ async fn allowed_downgrade_still_needs_the_format_version_of_the_cluster() {
     let seen = hosts.run(cluster().url(), "cluster upgrade --allow-downgrade").await;
     assert!(seen.contains("nothing was installed") && hosts.callers("install_package").is_empty(), "{seen}");
     assert!(fs::read_to_string(hosts.dir.path().join("a.checked")).unwrap().ends_with(" downgrade 13\n"));
+}
+
+#[tokio::test]
+async fn upgrade_restarts_an_agent_that_cannot_announce_it_after_all_servers() {
+    let hosts = Hosts::new(&["a", "b", "c"].map(|name| (name, "role=server\nrole=agent")));
+    let mut nodes = ["a", "b", "c"].map(node);
+    nodes[1]["versions"] = json!({ "agent": "0.1.0" });
+    let seen = hosts.run(cluster_of(&nodes).url(), "cluster upgrade").await;
+    assert_eq!(hosts.callers("keep_agent"), ["b"], "{seen}");
+    assert_eq!(hosts.callers("install_package"), ["b", "c", "a"]);
+    assert_eq!(hosts.callers("restart_outdated"), ["b", "c", "a", "b"]);
 }
 
 #[tokio::test]

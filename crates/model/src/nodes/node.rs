@@ -133,6 +133,12 @@ const TEXT_BYTES_MAX: usize = 24 << 10;
 const AMOUNT_MAX: u64 = 1 << 52;
 
 impl NodeDescription {
+    /// Returns whether an agent with these [`Self::versions`] stops without announcing it. Those are the agents up to
+    /// 0.4.0, all of which report 0.1.0.
+    pub fn stops_unannounced(versions: &BTreeMap<String, String>) -> bool {
+        versions.get("agent").is_some_and(|version| version == "0.1.0")
+    }
+
     /// Returns why the description is invalid, if it is. It is printed, logged and stored permanently, so it is
     /// validated like user input.
     pub fn validation_error(&self) -> Option<String> {
@@ -257,6 +263,11 @@ impl Node {
         self.status == NodeStatus::Ready && self.cordon.is_none()
     }
 
+    /// Returns whether its agent has announced a restart and is not back yet.
+    pub fn is_restarting(&self) -> bool {
+        matches!(&self.status, NodeStatus::Degraded { reason } if reason == NodeCondition::RESTARTING)
+    }
+
     /// Returns whether it is being drained.
     pub fn drains(&self) -> bool {
         self.cordon.as_ref().is_some_and(|it| it.drains)
@@ -291,6 +302,11 @@ impl Node {
             .map(|it| (NodeCondition::ConsulUnavailable, format!("cannot update Consul: {it}")));
         let clock = self.clock.as_ref().map(|it| (NodeCondition::ClockSkew, it.clone()));
         its_own.into_iter().chain(trouble).chain(consul_error).chain(clock).collect()
+    }
+
+    /// Returns the conditions to show. An announced restart is stored as a stuck agent, but is no problem.
+    pub fn problems(&self) -> Vec<(NodeCondition, String)> {
+        self.conditions().into_iter().filter(|(_, message)| message != NodeCondition::RESTARTING).collect()
     }
 
     /// Returns the instance that holds this host port for this protocol, if any.

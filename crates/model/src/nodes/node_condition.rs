@@ -40,6 +40,9 @@ impl NodeCondition {
     /// The prefix of an agent's message that Docker's disk is full or nearly full.
     pub const DISK_PRESSURE: &'static str = "Docker's disk is";
 
+    /// The reason with which an agent announces its restart. Earlier servers take it for any other reason.
+    pub const RESTARTING: &'static str = "its agent has stopped and is expected to restart";
+
     /// Classifies an agent's reason for being degraded. Agents of all versions use the same prefixes.
     pub fn of_reason(reason: &str) -> Self {
         if reason.starts_with(Self::DOCKER_AWAY) {

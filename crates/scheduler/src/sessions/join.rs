@@ -141,6 +141,7 @@ impl Sessions {
         match response {
             LogResult::Done if registered || is_known(node, state) => {
                 let id = node.id.clone();
+                let stops_unannounced = NodeDescription::stops_unannounced(&node.versions);
                 session.welcome = Some(ToAgent::Welcome {
                     cluster: state.cluster(),
                     node: id.clone(),
@@ -154,6 +155,7 @@ impl Sessions {
                 session.phase = Phase::Open { node: id.clone() };
                 let sign = session.heartbeat(clock);
                 let seat = self.nodes.entry(id.clone()).or_default();
+                seat.stops_unannounced = stops_unannounced;
                 let old = seat.link.replace(link);
                 self.heard.insert(id, sign);
                 if let Some(old) = old {

@@ -486,6 +486,26 @@ fn records_node_condition_after_disk_recovers() {
 }
 
 #[test]
+fn closed_connection_means_a_restart_only_for_an_agent_that_cannot_announce_one() {
+    for (version, is_expected) in [("0.1.0", true), ("0.5.0", false)] {
+        let mut harness = Harness::new();
+        let agent = NodeDescription { versions: [("agent".to_owned(), version.to_owned())].into(), ..node(1) };
+        let link = harness.dial(agent.clone(), false);
+        harness.complete_requests(&LogResult::Done);
+        harness.sessions.closed(link, Timestamp(harness.clock));
+        harness.advance(100);
+        harness.complete_requests(&LogResult::Done);
+        assert_eq!(harness.state.node(&agent.id).unwrap().is_restarting(), is_expected, "{version}");
+
+        let link = harness.dial(agent.clone(), false);
+        harness.complete_requests(&LogResult::Done);
+        harness.receive(link, FromAgent::Degraded { reason: None, consul_error: None });
+        harness.complete_requests(&LogResult::Done);
+        assert_eq!(harness.state.node(&agent.id).unwrap().status, NodeStatus::Ready);
+    }
+}
+
+#[test]
 fn agent_that_keeps_up_is_not_stalled() {
     let mut desk = Harness::new();
     let link = desk.join(1);

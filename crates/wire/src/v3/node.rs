@@ -61,6 +61,13 @@ pub struct Node {
     pub tasks: Option<Vec<Task>>,
 }
 
+impl Node {
+    /// Returns whether its agent is too old to announce a restart.
+    pub fn stops_unannounced(&self) -> bool {
+        model::NodeDescription::stops_unannounced(&self.versions)
+    }
+}
+
 /// A problem on a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NodeCondition {

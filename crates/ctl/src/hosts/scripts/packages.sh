@@ -119,9 +119,13 @@ install_dependencies() {
     quietly systemctl enable --now docker.service
 }
 
+# Makes the package and the later calls leave the running agent alone.
+keep_agent() { export EKIDEN_KEEP_AGENT=1; }
+
 # Restarts what still runs an earlier binary. The gateway is reloaded, which fails no request.
 restart_outdated() {
     for unit in ekiden-server ekiden-agent ekiden-gateway; do
+        [ $unit != ekiden-agent ] || [ -z "${EKIDEN_KEEP_AGENT:-}" ] || continue
         systemctl --quiet is-enabled $unit 2>/dev/null || systemctl --quiet is-active $unit || continue
         if ! systemctl --quiet is-active $unit; then
             quietly systemctl restart $unit || true

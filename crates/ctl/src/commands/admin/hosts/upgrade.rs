@@ -53,6 +53,21 @@ impl Step<'_> {
     fn is_done(&self) -> bool {
         self.package.is_installed_on(&self.host.facts) && !self.host.facts.is_outdated
     }
+
+    /// Returns whether the agent restarts only after all servers. It cannot announce its restart, and only an upgraded
+    /// leader waits for it anyway.
+    fn defers_agent(&self) -> bool {
+        let is_silent = |node: &v3::Node| node.status != "lost" && node.stops_unannounced();
+        self.machine.member.is_some() && self.machine.node.as_ref().is_some_and(is_silent)
+    }
+}
+
+/// What one visit to a host upgrades.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Part {
+    All,
+    AllButAgent,
+    Agent,
 }
 
 impl Upgrade {
@@ -94,9 +109,13 @@ impl Upgrade {
         }))
         .await;
         sent.map_err(|error| error.detail("nothing was installed"))?;
-        for step in &steps {
-            let stopped = format!("the upgrade stopped at {}, and changed no later host", step.machine.name);
-            upgrade(session, step).await.map_err(|error| host::resumable(error.detail(stopped)))?;
+        let first = steps.iter().map(|step| (step, if step.defers_agent() { Part::AllButAgent } else { Part::All }));
+        let deferred = steps.iter().filter(|step| step.defers_agent()).map(|step| (step, Part::Agent));
+        let visits: Vec<_> = first.chain(deferred).collect();
+        for (step, part) in visits {
+            let rest = if part == Part::Agent { "restarted no later agent" } else { "changed no later host" };
+            let stopped = format!("the upgrade stopped at {}, and {rest}", step.machine.name);
+            upgrade(session, step, part).await.map_err(|error| host::resumable(error.detail(stopped)))?;
         }
         change::done(session, "upgraded")
     }
@@ -128,7 +147,7 @@ fn problem(inventory: &Inventory, machine: &Machine) -> Option<String> {
         .or_else(new_gateway_problem)
 }
 
-async fn upgrade(session: &mut Session<'_>, step: &Step<'_>) -> Result<()> {
+async fn upgrade(session: &mut Session<'_>, step: &Step<'_>, part: Part) -> Result<()> {
     let Step { machine, host, package } = step;
     if step.is_done() && problem(&Inventory::wait(session, |_| None).await?, machine).is_none() {
         return Ok(());
@@ -141,7 +160,10 @@ async fn upgrade(session: &mut Session<'_>, step: &Step<'_>) -> Result<()> {
     let running: Vec<String> =
         apps(session).await?.into_iter().filter(|app| app.how.status == "running").map(|app| app.id).collect();
     let mut script = Script::changing(&[script::PACKAGES]);
-    if !package.is_installed_on(&host.facts) {
+    if part == Part::AllButAgent {
+        script = script.then("keep_agent");
+    }
+    if part != Part::Agent && !package.is_installed_on(&host.facts) {
         script = package.install(script);
     }
     host.ssh.run(&script.then("restart_outdated")).await?;
@@ -155,7 +177,12 @@ async fn upgrade(session: &mut Session<'_>, step: &Step<'_>) -> Result<()> {
         Err(error.hint(format!("see `ekiden explain {}`", app.id)))
     })
     .await?;
-    session.note_toned("✓ ", Tone::Good, &format!("{} is upgraded  {}", machine.name, text::duration(begun.elapsed())));
+    let rest = if part == Part::AllButAgent { ", apart from its agent" } else { "" };
+    session.note_toned(
+        "✓ ",
+        Tone::Good,
+        &format!("{} is upgraded{rest}  {}", machine.name, text::duration(begun.elapsed())),
+    );
     Ok(())
 }
 
