@@ -7,6 +7,7 @@ mod auth;
 mod bind_mounts;
 mod check_output;
 mod convert;
+mod env_defaults;
 mod error;
 mod events;
 mod exec;
@@ -564,7 +565,7 @@ impl Docker {
         }
         let mut to_start = Vec::with_capacity(pieces.len());
         for (n, piece) in pieces.iter().enumerate() {
-            if self.create(instance, piece).await.map_err(|it| (it, n))? {
+            if self.create(assignment, piece).await.map_err(|it| (it, n))? {
                 to_start.push((n, piece));
             }
         }
@@ -590,9 +591,13 @@ impl Docker {
     }
 
     /// Creates a container unless its name exists. Returns `false` if it was started before.
-    async fn create(&self, instance: InstanceId, piece: &ContainerRequest) -> Result<bool, Error> {
+    async fn create(&self, assignment: &Assignment, piece: &ContainerRequest) -> Result<bool, Error> {
+        let instance = assignment.instance;
         let options = CreateContainerOptions { name: Some(piece.name.clone()), ..Default::default() };
-        let body = piece.body.clone();
+        let mut body = piece.body.clone();
+        if let (Some(spec), Some(image), Some(env)) = (&assignment.spec, &body.image, &mut body.env) {
+            self.prefer_image_variables(image, &spec.run.default_variables(), env).await?;
+        }
         match self.call("create", WRITE_DEADLINE, |it| it.create_container(Some(options), body)).await {
             Ok(_) => Ok(true),
             // If the labels match, an earlier start created it and the response was lost. Never create a second one.

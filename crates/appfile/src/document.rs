@@ -70,7 +70,7 @@ pub(super) fn apps(root: Node, requested: &Overrides, faults: &mut Vec<Diagnosti
             faults.push(Diagnostic::new(app.at, format!("{id} is defined twice")));
             continue;
         }
-        services.connect(&mut app, &id, &group, faults);
+        services.connect(&mut app, &id, &group, version, faults);
         let build = build::take(&mut app, &id, faults);
         let mut warnings = unpublished(&app, version);
         secrets::check_declarations(&app, faults);

@@ -64,7 +64,7 @@ pub use names::{Key, TABLES, Table};
 pub use patch::Patch;
 pub use report::{FileError, diagnostics_error, in_file_terms};
 pub use schema::schema;
-pub use services::{Declaration, Templates};
+pub use services::{Declaration, Templates, built_in_services};
 pub use settings::key_path;
 pub use shorten::{build_app_file, build_app_file_as, export, export_as, in_order, shorten, size, to_yaml};
 pub use sources::BuildSources;

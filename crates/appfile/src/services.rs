@@ -4,7 +4,6 @@ mod declaration;
 mod replicas;
 mod scripts;
 mod templates;
-mod variables;
 
 pub use declaration::Declaration;
 pub use templates::Templates;
@@ -12,15 +11,37 @@ pub use templates::Templates;
 use super::diagnostic::Diagnostic;
 use super::expand::insert_at;
 use super::tree::{Data, Field, Node};
-use std::collections::BTreeMap;
+use super::{App, Overrides, Version};
+use std::collections::{BTreeMap, BTreeSet};
 use templates::Template;
-use wire::definition::{PASSWORD_SUFFIX, SECRETS_PER_APP_MAX, full_service_name};
+use wire::definition::{
+    ENV_DEFAULTS, PASSWORD_SUFFIX, SECRETS_PER_APP_MAX, VariableValue, full_service_name, url_parts,
+    url_variable_prefix,
+};
+use wire::settings::AppSettings;
 
 /// Leaves room for the suffix of the password within a DNS label.
 const NAME_BYTES_MAX: usize = 50;
 
+/// Ends the name of the variable with the URL of the standbys.
+const READ_URL_SUFFIX: &str = "_READ_URL";
+
 /// Each service is a dependency, and an app can have this many.
 const SERVICES_MAX: usize = 256;
+
+/// Returns a service of each built-in type, with and without replicas if it has them.
+pub fn built_in_services() -> Vec<App> {
+    let overrides = Overrides::default();
+    let mut declarations = Vec::new();
+    for kind in overrides.templates.names() {
+        declarations.push(format!("type: {kind}"));
+        let replicas = overrides.templates.get(kind).and_then(|template| template.replicas.as_ref());
+        declarations.extend(replicas.map(|_| format!("type: {kind}, replicas: 1")));
+    }
+    let apps =
+        |declaration: &String| crate::read(&format!("id: /app\nuse: {{ service: {{ {declaration} }} }}"), &overrides).0;
+    declarations.iter().flat_map(apps).filter(|app| app.service.is_some()).collect()
+}
 
 /// Rewrites each `NAME: TYPE:VERSION` in an app's `use` as a map, so that an override of another key keeps the type.
 pub(super) fn normalize(app: &mut Node) {
@@ -54,8 +75,16 @@ impl<'a> Services<'a> {
     }
 
     /// Replaces `use` in the unexpanded app `id` with variables, secrets and dependencies.
-    pub(super) fn connect(&mut self, app: &mut Node, id: &str, project: &str, faults: &mut Vec<Diagnostic>) {
+    pub(super) fn connect(
+        &mut self,
+        app: &mut Node,
+        id: &str,
+        project: &str,
+        version: Version,
+        faults: &mut Vec<Diagnostic>,
+    ) {
         normalize(app);
+        let prefers_image = has_marathon_variables(app, version);
         let is_on_host = app.get("network").and_then(Node::as_text) == Some("host");
         let Data::Map(fields) = &mut app.data else { return };
         let Some(index) = fields.iter().position(|it| it.name == "use") else { return };
@@ -84,8 +113,15 @@ impl<'a> Services<'a> {
             faults.extend(connected.err());
         }
         // The app's own variables and the URLs take precedence.
+        let (has_parts, mut added) = (!parts.is_empty(), BTreeSet::new());
         for (name, value) in parts {
-            insert_at(fields, value.at, &["env", &name], value);
+            if insert_at(fields, value.at, &["env", &name], value) && !name.ends_with(READ_URL_SUFFIX) {
+                added.insert(name);
+            }
+        }
+        if has_parts && prefers_image {
+            let names: Vec<String> = added.into_iter().collect();
+            insert_at(fields, used.at, &["env", ENV_DEFAULTS], Node::text(used.at, names.join(" ")));
         }
     }
 
@@ -116,6 +152,15 @@ impl<'a> Services<'a> {
         }
         apps
     }
+}
+
+/// Returns whether an unexpanded app has `runtimeEnv: marathon`, as in the files that predate the parts of URLs.
+fn has_marathon_variables(app: &Node, version: Version) -> bool {
+    let label = || app.get("labels")?.get(AppSettings::DECLARED.runtime_env.label);
+    app.get("runtimeEnv")
+        .or_else(label)
+        .and_then(Node::as_text)
+        .map_or(version == Version::V1, |text| text == "marathon")
 }
 
 /// A service's name is also its host name.
@@ -163,8 +208,16 @@ fn bind(
     if let Some(Data::List(all)) = app.iter_mut().find(|it| it.name == "dependencies").map(|it| &mut it.node.data) {
         all.push(Node::text(at, service));
     }
-    let mut parts = variables::of(variable, &with_user(url), host, &secret, at);
-    parts.extend(replicas.map(|replicas| (variables::read_only(variable), Node::text(at, fill(&replicas.read_url)))));
+    let parts = url
+        .split_once("{host}")
+        .map(|(before, after)| url_parts(variable, [&fill(before), host, &fill(after)], &secret));
+    let node = |value| match value {
+        VariableValue::Text(text) => Node::text(at, text),
+        VariableValue::Secret(name) => Node::map(at, [("secret", Node::text(at, name))]),
+    };
+    let mut parts: Vec<_> = parts.into_iter().flatten().map(|(name, value)| (name, node(value))).collect();
+    let read_only = format!("{}{READ_URL_SUFFIX}", url_variable_prefix(variable));
+    parts.extend(replicas.map(|replicas| (read_only, Node::text(at, fill(&replicas.read_url)))));
     Ok(parts)
 }
 

@@ -87,6 +87,7 @@ impl State {
         }
         result?;
         change.fail_crashed_canaries();
+        change.undo_refused_images();
         change.record_drift_authors();
         change.update_sleep();
         change.update_volumes();
@@ -124,6 +125,8 @@ struct Applier<'a> {
     pruned: BTreeSet<AppId>,
     /// The apps whose canary lost an instance to a crash in this entry.
     crashed_canaries: BTreeSet<AppId>,
+    /// The databases that refused their image in this entry.
+    refused_images: BTreeSet<AppId>,
     /// The caller.
     principal: Principal,
 }
@@ -131,7 +134,16 @@ struct Applier<'a> {
 impl<'a> Applier<'a> {
     fn new(state: &'a mut State, applied: Applied, principal: Principal) -> Self {
         let (touched, pruned, crashed_canaries) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
-        Self { state, applied, ordinal: 0, touched, pruned, crashed_canaries, principal }
+        Self {
+            state,
+            applied,
+            ordinal: 0,
+            touched,
+            pruned,
+            crashed_canaries,
+            refused_images: BTreeSet::new(),
+            principal,
+        }
     }
 
     fn dispatch(&mut self, command: Command) -> Result<(), Rejected> {
@@ -508,6 +520,7 @@ impl<'a> Applier<'a> {
         let volume = instance.reservation.filter(|_| kind == TerminationKind::NotStarted);
         let code = volume.and_then(|volume| FailureCode::from_agent_message(message, volume));
         let code = code.filter(|_| self.state.format_version() >= FAILURE_CODES);
+        let code = code.or_else(|| self.note_refused_image(&app, instance, exit_code));
         let failure = Arc::new(Failure {
             instance: instance.id,
             node: instance.node.clone(),

@@ -355,6 +355,18 @@ pub enum Rejected {
         /// The requested type and major version.
         to: String,
     },
+    /// A database would get an image that sorts text differently.
+    #[error(
+        "Service '{app}' cannot change from {from} to {to} in place: their C libraries have different sort orders, so \
+         its indexes would miss rows"
+    )]
+    SortOrder {
+        app: AppId,
+        /// The image that wrote the data.
+        from: String,
+        /// The requested image.
+        to: String,
+    },
     /// An app uses the secret.
     #[error(
         "App '{app}' uses the secret '{path}', or could roll back to a version that does: change or remove the app \

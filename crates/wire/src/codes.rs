@@ -179,6 +179,8 @@ codes! {
     GatewayRunning = "E0231",
     /// A backing service cannot use the value as its password.
     UnusablePassword = "E0232",
+    /// A database would get an image that sorts text differently.
+    SortOrder = "E0233",
     /// An apply would change an object of another environment.
     OtherEnvironment = "E0240",
     /// The secrets file of the environment is missing.

@@ -10,6 +10,7 @@ use serde_json::{Map, Value};
 pub use crate::parse::{KNOWN as FIELDS, nearest};
 pub use model::{APP_ONLY_PARAMETERS, ReleaseCommand};
 
+pub use model::{ENV_DEFAULTS, VariableValue, url_parts, url_variable_prefix};
 pub use model::{PASSWORD_SUFFIX, REPLICAS_MAX};
 pub use model::{SECRET_BYTES_MAX, SECRETS_PER_APP_MAX};
 
@@ -52,6 +53,22 @@ pub fn secret_path(text: &str) -> Result<String, String> {
 pub fn check(definition: &Map<String, Value>) -> Result<(v2::App, Vec<Warning>), Problems> {
     let (spec, warnings) = parse::app(&parse::app_id(definition)?, definition, &settings(definition))?;
     Ok((v2::App { version: String::new(), version_info: None, ..render::app(&version(spec)) }, warnings))
+}
+
+/// Returns a service's definition with the built-in template of `deployed`, if nothing else would restart it.
+pub fn with_deployed_template(requested: &Value, deployed: &Value) -> Option<Map<String, Value>> {
+    let parse = |definition: &Value| {
+        let definition = definition.as_object()?;
+        Some(parse::app(&parse::app_id(definition).ok()?, definition, &settings(definition)).ok()?.0)
+    };
+    let (requested, deployed) = (parse(requested)?, parse(deployed)?);
+    let is_same_kind = requested.backing_service() == deployed.backing_service()
+        && requested.is_replicated() == deployed.is_replicated();
+    let kept = Some(requested.with_template_of(&deployed))
+        .filter(|kept| is_same_kind && *kept != requested && kept.keeps_containers(&deployed))?;
+    let mut definition = render::app_map(&version(kept));
+    definition.retain(|name, _| name != "version" && !READ_ONLY_FIELDS.contains(&name.as_str()));
+    Some(definition)
 }
 
 /// Like [`check`], for a pod.

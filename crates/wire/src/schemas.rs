@@ -226,6 +226,7 @@ fn deploy(app: &Value, update: &Value, git: &Value, ci: &Value) -> Value {
                      deadline."),
             "rollback": { "type": "boolean", "description": "Roll back automatically on failure." },
             "takeOver": { "type": "boolean", "description": "Supersede a failing deployment of the same apps." },
+            "upgradeServices": { "type": "boolean", "description": "Restart backing services with the newest built-in template." },
             "plan": text("A plan token. The request is rejected if the plan is stale."),
             "git": { "allOf": [git], "description": "The source commit." },
             "ci": { "allOf": [ci], "description": "The CI build." },

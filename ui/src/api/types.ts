@@ -5295,6 +5295,8 @@ export interface DeployRequest {
   rollback?: boolean;
   /** Supersede a failing deployment of the same apps. */
   takeOver?: boolean;
+  /** Restart backing services with the newest built-in template. */
+  upgradeServices?: boolean;
   /** A plan token. The request is rejected if the plan is stale. At most 4096 bytes. */
   plan?: string;
   /** The source commit. */
@@ -5325,6 +5327,8 @@ export interface ApplyRequest {
   rollback?: boolean;
   /** Supersede a failing deployment of the same apps. */
   takeOver?: boolean;
+  /** Restart backing services with the newest built-in template. */
+  upgradeServices?: boolean;
   /** A plan token. The request is rejected if the plan is stale. At most 4096 bytes. */
   plan?: string;
   /** The source commit. */

@@ -1,6 +1,7 @@
 //! Creates, updates, rolls back, restarts and deletes apps.
 
 use crate::context::Api;
+use crate::deployments::cli_versions;
 use crate::transport::error::{Error, Missing, json};
 use crate::transport::request::Request;
 use crate::transport::response::{
@@ -89,7 +90,7 @@ pub(crate) async fn delete(api: &Api, request: &Request) -> Result<Response, Err
 }
 
 /// A requested update to one app.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct UpdateRequest {
     pub(crate) id: AppId,
     pub(crate) update: Map<String, Value>,
@@ -103,7 +104,7 @@ impl UpdateRequest {
         Self { id, update, kind, body_path: String::new() }
     }
 
-    fn specifies_version(&self) -> bool {
+    pub(crate) fn specifies_version(&self) -> bool {
         self.update.get("version").is_some_and(|it| !it.is_null())
     }
 }
@@ -147,7 +148,11 @@ async fn change(api: &Api, request: &Request, asked: Vec<UpdateRequest>) -> Resu
         // The first attempt uses the local state; the expected version prevents lost updates. Any error is confirmed
         // with a linearizable read.
         let state = if attempt == 1 { api.local_state().await? } else { api.state().await? };
-        let defined = resolve_all(&state, &asked);
+        let defined = resolve_all(&state, &asked).and_then(|(mut apps, mut warnings)| {
+            let specs = apps.iter_mut().map(|app| &mut app.spec).collect();
+            warnings.extend(cli_versions::reconcile(&state, &asked, specs, false)?);
+            Ok((apps, warnings))
+        });
         drop(state);
         let (apps, warnings) = match defined {
             Err(_) if attempt == 1 => continue,

@@ -135,8 +135,7 @@ impl ParsedApply {
     async fn resolve(&self, api: &Api, request: &Request, state: &State) -> Result<Resolved, Error> {
         let DirectoryRequest { directory, secrets, policies, files, prune, destroy_data, adopt, override_environments } =
             &self.content;
-        let (mut deploy, mut warnings) = self.deploy.resolve(api, state)?;
-        self.deploy.resolve_images(api, request, &mut deploy).await;
+        let (deploy, mut warnings) = self.deploy.resolve(api, request, state).await?;
         warnings.extend(request.unpinned.take_warnings());
         let policy = |(path, rules): &(PathId, RunPolicy)| DesiredPolicy {
             path: path.clone(),

@@ -1,5 +1,6 @@
 //! `POST /v3/deploy`: creates, replaces or patches apps in one idempotent deployment, as a CI pipeline needs.
 
+use super::cli_versions;
 use crate::apps::updates::{UpdateKind, UpdateRequest, check_no_rescaling, resolve_all};
 use crate::context::Api;
 use crate::secrets::passwords;
@@ -49,9 +50,8 @@ pub(crate) async fn deploy(api: &Api, request: &Request) -> Result<Response, Err
         if let (Some(expected), [one]) = (expected, apps) {
             check(&state, &one.id, expected)?;
         }
-        let (mut command, warnings) = wanted.resolve(api, &state)?;
+        let (mut command, warnings) = wanted.resolve(api, request, &state).await?;
         drop(state);
-        wanted.resolve_images(api, request, &mut command).await;
         request.check_strict(&warnings)?;
         if wanted.plan.as_ref().is_some_and(|it| *it != plan_id(&command)) {
             return Err(Error::StalePlan);
@@ -82,6 +82,8 @@ pub(crate) struct ParsedDeploy {
     options: DeploymentOptions,
     /// Whether to resolve image names to digests again.
     refresh: bool,
+    /// Whether backing services get the newest template.
+    upgrades_services: bool,
     /// If set, the deploy must match the plan with this ID.
     pub(super) plan: Option<String>,
     warnings: Vec<Warning>,
@@ -94,31 +96,33 @@ impl ParsedDeploy {
     }
 
     pub(super) fn of(request: DeployRequest, warnings: Vec<Warning>) -> Self {
-        let DeployRequest { apps, force, options, refresh, plan } = request;
+        let DeployRequest { apps, force, options, refresh, upgrades_services, plan } = request;
         let asked = apps.into_iter().enumerate().map(|(n, (id, requested))| app_update(n, id, requested)).collect();
-        Self { apps: asked, force, options, refresh, plan, warnings }
+        Self { apps: asked, force, options, refresh, upgrades_services, plan, warnings }
     }
 
     /// Resolves the request against `state` and returns the command with its warnings.
-    pub(crate) fn resolve(&self, api: &Api, state: &State) -> Result<(DeployCommand, Vec<Warning>), Error> {
-        let (defined, warned) = resolve_all(state, &self.apps)?;
+    pub(crate) async fn resolve(
+        &self,
+        api: &Api,
+        request: &Request,
+        state: &State,
+    ) -> Result<(DeployCommand, Vec<Warning>), Error> {
+        let requested = cli_versions::complete_promotion(state, &self.options.provenance, &self.apps)?;
+        let (defined, warned) = resolve_all(state, &requested)?;
         check_no_rescaling(&defined)?;
         let apps = defined.into_iter().map(|it| (it.spec, it.expect)).collect();
-        let warnings = self.warnings.iter().cloned().chain(warned).collect();
+        let mut warnings: Vec<Warning> = self.warnings.iter().cloned().chain(warned).collect();
         let mut command =
             DeployCommand { apps, force: self.force, once: None, options: self.options.clone(), passwords: Vec::new() };
         // Until every server is upgraded, a failing deployment keeps its lock.
         command.options.takes_over &= state.format_version() >= TAKEOVERS;
         passwords::generate(api, state, &mut command)?;
-        Ok((command, warnings))
-    }
-}
-
-impl ParsedDeploy {
-    /// Resolves the digests of new images, or of all with `refresh`. They are part of both the plan and the deploy.
-    pub(crate) async fn resolve_images(&self, api: &Api, request: &Request, command: &mut DeployCommand) {
+        // The digests of new images, or of all with `refresh`, are part of both the plan and the deploy.
         let mut specs: Vec<_> = command.apps.iter_mut().map(|it| &mut it.0).collect();
         api.images.look_up(&api.control, &mut specs, self.refresh, &request.unpinned).await;
+        warnings.extend(cli_versions::reconcile(state, &requested, specs, self.upgrades_services)?);
+        Ok((command, warnings))
     }
 }
 

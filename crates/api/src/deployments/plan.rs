@@ -17,8 +17,7 @@ use wire::v3;
 pub(crate) async fn plan(api: &Api, request: &Request) -> Result<Response, Error> {
     let wanted = ParsedDeploy::read(&request.object()?)?;
     let state = api.state().await?;
-    let (mut command, mut warnings) = wanted.resolve(api, &state)?;
-    wanted.resolve_images(api, request, &mut command).await;
+    let (command, mut warnings) = wanted.resolve(api, request, &state).await?;
     warnings.extend(request.unpinned.take_warnings());
     request.check_strict(&warnings)?;
     let plan =

@@ -331,6 +331,7 @@ fn rejection(rejected: &Rejected) -> (StatusCode, ErrorBody) {
         | Rejected::ReleaseCommand { .. }
         | Rejected::CanaryWithoutGateway { .. }
         | Rejected::ServiceVersion { .. }
+        | Rejected::SortOrder { .. }
         | Rejected::ServiceInstances { .. }
         | Rejected::Replicas { .. }
         | Rejected::PolicyViolations(_)

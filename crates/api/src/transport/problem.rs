@@ -173,6 +173,7 @@ fn rejection_code(rejected: &Rejected) -> Code {
         Rejected::WriterMayRun { .. } => Code::WriterMayRun,
         Rejected::SecretChanged { .. } => Code::SecretChanged,
         Rejected::ServiceVersion { .. } => Code::ServiceVersion,
+        Rejected::SortOrder { .. } => Code::SortOrder,
         Rejected::NoCanary { .. } => Code::NoCanary,
         Rejected::CanaryWithoutGateway { .. } => Code::CanaryWithoutGateway,
         Rejected::ReleaseCommand { .. } => Code::ReleaseCommand,

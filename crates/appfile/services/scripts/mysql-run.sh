@@ -32,10 +32,14 @@ if [ ! -d "$data/mysql" ]; then
         ;;
     esac
     set_up is_set_up "$@" --bind-address=127.0.0.2
+    : >"$data/.all-privileges"
     rm -f "$data/.unfinished"
     sync "$data"
 fi
 
+# On a volume of an earlier release, `app` keeps the privileges that it has.
+grant="app.* TO 'app'@'%'"
+[ ! -e "$data/.all-privileges" ] || grant="*.* TO 'app'@'%' WITH GRANT OPTION"
 # The image reads the password only on an empty volume, so every start sets it with an init file.
 quoted=$(printf %s "$password" | sed -z "s/['\\\\]/&&/g; s/\n/\\\\n/g; s/\r/\\\\r/g")
 cat >/tmp/accounts.sql <<END
@@ -44,6 +48,6 @@ CREATE DATABASE IF NOT EXISTS app;
 CREATE USER IF NOT EXISTS 'app'@'%' IDENTIFIED BY '$quoted';
 ALTER USER 'app'@'%' IDENTIFIED BY '$quoted';
 ALTER USER IF EXISTS root@localhost IDENTIFIED BY '$quoted';
-GRANT ALL ON *.* TO 'app'@'%' WITH GRANT OPTION;
+GRANT ALL ON $grant;
 END
 supervise "$@" --init-file=/tmp/accounts.sql

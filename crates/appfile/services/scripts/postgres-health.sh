@@ -18,6 +18,7 @@ END
 esac
 # A service that had replicas has a user for each password.
 sql --set "user=$(user_of "$POSTGRES_PASSWORD")" <<'END'
+. ./postgres-role-settings.sql
 SELECT format('ALTER ROLE %I NOLOGIN PASSWORD NULL', rolname) FROM pg_roles
 WHERE rolname ~ '^ekiden_[0-9a-f]{6}$' AND rolname <> :'user' AND rolcanlogin \gexec
 END

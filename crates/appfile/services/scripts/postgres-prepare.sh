@@ -1,5 +1,6 @@
 # shellcheck shell=sh source-path=SCRIPTDIR
-# Points PGDATA at the data in the volume, and creates it if the volume is new. Needs supervise.sh.
+# Points PGDATA at the data in the volume, and creates it if the volume is new. Needs supervise.sh and
+# postgres-sort-order-setup.sh.
 . ./check-owner.sh
 is_set_up() { pg_isready --host 127.0.0.2; }
 
@@ -12,6 +13,7 @@ if [ ! -d "$PGDATA/global" ]; then
         PGDATA=$data.unfinished
         rm -rf "$PGDATA"
         set_up is_set_up postgres -c listen_addresses=127.0.0.2
+        sort_order record
         sync "$PGDATA"/*.conf
         mv "$PGDATA" "$data"
         sync "${data%/*}"
@@ -21,3 +23,7 @@ if [ ! -d "$PGDATA/global" ]; then
 fi
 # The slots of former standbys would keep WAL forever.
 rm -rf "$PGDATA"/pg_replslot/ekiden_*
+sh /tmp/sort-order.sh check &
+checker=$!
+trap 'kill "$checker"; wait; exit 1' INT TERM
+wait "$checker"

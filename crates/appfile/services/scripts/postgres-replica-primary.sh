@@ -9,6 +9,7 @@ lead() {
         note 'its volume lacks the data of the service'
         return 1
     fi
+    is_running || check_sort_order || return
     required=
     if [ "$awaited" != - ]; then
         required="$(echo "$awaited" | tr , '\n' | grep -c .) ($awaited)"
@@ -31,6 +32,22 @@ lead() {
     rm -f "$runtime/barrier"
     interruptible own_sql --command CHECKPOINT --command "SELECT pg_current_wal_flush_lsn() - '0/0'" >"$runtime/barrier" &&
         read -r barrier <"$runtime/barrier"
+}
+
+# Only a primary without standbys may rebuild its indexes, because the standbys may still have the earlier libraries.
+check_sort_order() {
+    if [ -e "$PGDATA/standby.signal" ]; then
+        [ ! -e "$PGDATA/ekiden-sort-order" ] || sort_order matches || refuse_sort_order
+        return
+    fi
+    sh /tmp/sort-order.sh check "${standbys#-}" &
+    checker=$!
+    wait "$checker" && return
+    status=$?
+    [ -n "$woken" ] || exit "$status"
+    kill "$checker" 2>/dev/null
+    while kill -0 "$checker" 2>/dev/null; do sleep 0.1; done
+    return 1
 }
 
 # Keeps one slot for each standby. One that has exceeded its limit is useless, and is created again.

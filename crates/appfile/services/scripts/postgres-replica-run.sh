@@ -4,6 +4,7 @@
 set -e
 stop_signal=INT
 . ./supervise.sh
+. ./postgres-sort-order-setup.sh
 volume=$PGDATA
 if [ "${EKIDEN_REPLICA:-new}" = new ]; then
     . ./postgres-prepare.sh
@@ -36,7 +37,7 @@ take_role() {
     read -r duty _ system name awaited standbys wal_mib host <<END
 $role
 END
-    is_applied='' ticks=0 stalls=0 repair=''
+    is_applied='' is_compared='' ticks=0 stalls=0 repair=''
 }
 
 # Shuts a primary down after a checkpoint, which shortens the time without writes.

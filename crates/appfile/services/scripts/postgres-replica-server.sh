@@ -68,6 +68,12 @@ configure() {
     server=$!
 }
 
+refuse_sort_order() {
+    stop_server
+    sort_order refuse "its libraries differ from those of the primary; give all nodes the same image, or deploy it once without 'replicas'"
+    exit
+}
+
 # Replaces the settings of ALTER SYSTEM with the standard input.
 replace_settings() {
     cat >"$volume/settings.new" && sync "$volume/settings.new" && mv "$volume/settings.new" "$PGDATA/postgresql.auto.conf"

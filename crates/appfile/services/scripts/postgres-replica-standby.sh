@@ -47,7 +47,20 @@ follow() {
         fi
         last_repair=$repair repair=''
     fi
+    is_running || sort_order matches || { reach_primary && compare_sort_order; } || return
     configure "primary_conninfo = 'host=$host $primary application_name=$name'" "primary_slot_name = '$name'"
+}
+
+# Exits unless this image sorts like the primary's, whose indexes a standby gets. The primary may have the template of an
+# earlier release, so it is sent the script.
+compare_sort_order() {
+    printf '%s\n' "COPY (SELECT WHERE false) TO PROGRAM :'program';" "SELECT pg_read_file('/tmp/sort-order.$name');" >"$runtime/describe.sql"
+    on_primary psql --dbname --no-psqlrc --quiet --no-align --tuples-only --set ON_ERROR_STOP=1 --file "$runtime/describe.sql" \
+        --set "program=exec >/tmp/sort-order.$name; set -- describe; $(cat /tmp/sort-order.sh)" >"$runtime/answer" || return
+    locale=$(sed -n 's/^locale //p' "$runtime/answer")
+    [ "$(sort_order describe "$locale")" = "$(cat "$runtime/answer")" ] || refuse_sort_order
+    sort_order matches || sort_order record "$locale"
+    is_compared=1
 }
 
 # Moves data at the top of the volume into a directory, which a copy can replace. `global` marks the data, and goes last.
@@ -121,6 +134,7 @@ watch_standby() {
         stalls=0 last_repair=''
         note ''
         rm -f "$volume/crashes"
+        [ -n "$is_compared" ] || compare_sort_order
         [ $((ticks % 5)) != 1 ] || copy_settings
         return
         ;;

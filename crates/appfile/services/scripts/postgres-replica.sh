@@ -53,14 +53,23 @@ SET log_min_error_statement = panic;
 SELECT NOT pg_is_in_recovery() AS is_primary, :'user' <> '' AND (:'user' <> :'known'
     OR NOT EXISTS (SELECT FROM pg_roles WHERE rolname = :'user' AND rolcanlogin)) AS lacks_user \gset
 \if :is_primary
+    BEGIN;
     \if :lacks_user
         \set password `printenv NEW_PASSWORD`
-        BEGIN;
         SELECT format('CREATE ROLE %I', :'user') WHERE to_regrole(:'user') IS NULL \gexec
+        SELECT NOT rolcanlogin AS is_disabled FROM pg_roles WHERE rolname = :'user' \gset
+        \if :is_disabled
+            -- A user that was retired or restored has outdated settings.
+            DELETE FROM pg_db_role_setting WHERE setrole = to_regrole(:'user');
+            COMMENT ON ROLE :"user" IS NULL;
+            ALTER ROLE :"user" SET role = app;
+        \endif
         ALTER ROLE :"user" SUPERUSER LOGIN PASSWORD :'password';
-        ALTER ROLE :"user" SET role = app;
         ALTER ROLE app PASSWORD :'password';
-        COMMIT;
+    \endif
+    . ./postgres-role-settings.sql
+    COMMIT;
+    \if :lacks_user
         \set ignored `echo :user >:runtime/user`
     \endif
     SELECT format('ALTER ROLE %I NOLOGIN PASSWORD NULL', rolname) FROM pg_roles

@@ -2,5 +2,6 @@
 set -e
 stop_signal=INT
 . ./supervise.sh
+. ./postgres-sort-order-setup.sh
 . ./postgres-prepare.sh
 supervise postgres

@@ -1,11 +1,8 @@
-# shellcheck shell=sh
+# shellcheck shell=sh source-path=SCRIPTDIR
 # Functions that start a SQL server. The caller sets `stop_signal`.
 : "${stop_signal:?}"
 
-# Images that extend an official one may have moved or renamed its entrypoint.
-for entrypoint in /usr/local/bin/docker-entrypoint.sh /docker-entrypoint.sh /usr/local/bin/*entrypoint*; do
-    [ ! -x "$entrypoint" ] || break
-done
+. ./entrypoint.sh
 
 # set_up PROBE ARGUMENT...: lets the entrypoint fill a new data directory, and stops the server that it then starts.
 # That server must listen only on 127.0.0.2, so that nothing writes to it or takes it for the real one.

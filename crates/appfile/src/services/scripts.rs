@@ -8,6 +8,7 @@ macro_rules! scripts {
 
 const SCRIPTS: &[(&str, &str)] = scripts![
     "check-owner.sh",
+    "entrypoint.sh",
     "mysql-client.sh",
     "mysql-dump.sh",
     "mysql-restore.sh",
@@ -24,7 +25,11 @@ const SCRIPTS: &[(&str, &str)] = scripts![
     "postgres-replica-standby.sh",
     "postgres-replica.sh",
     "postgres-restore.sh",
+    "postgres-role-settings.sql",
     "postgres-run.sh",
+    "postgres-sort-order-setup.sh",
+    "postgres-sort-order.sh",
+    "postgres-sort-order.sql",
     "postgres-user.sh",
     "redis-run.sh",
     "restart.sh",

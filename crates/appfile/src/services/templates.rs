@@ -90,6 +90,11 @@ impl Templates {
         Ok(())
     }
 
+    /// Returns whether there is a type of this name.
+    pub fn has(&self, name: &str) -> bool {
+        self.0.contains_key(name)
+    }
+
     pub(super) fn get(&self, name: &str) -> Option<&Template> {
         self.0.get(name)
     }

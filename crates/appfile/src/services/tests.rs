@@ -55,6 +55,8 @@ apps:
             "DATABASE_URL": url, "DATABASE_HOST": "db", "DATABASE_PORT": "5432", "DATABASE_USER": "app",
             "DATABASE_PASSWORD": { "secret": "db-password" }, "DATABASE_NAME": "app",
             "MEMCACHED_SERVERS": "cache:11211", "MEMCACHED_HOST": "cache", "MEMCACHED_PORT": "11211",
+            "EKIDEN_ENV_DEFAULTS":
+                "DATABASE_HOST DATABASE_NAME DATABASE_PASSWORD DATABASE_PORT DATABASE_USER MEMCACHED_HOST MEMCACHED_PORT",
         });
         assert_eq!(apps[id]["env"], variables);
         assert_eq!(apps[id]["secrets"], json!({ "db-password": { "source": "/shop/db-password" } }));

@@ -13,6 +13,7 @@ pub(crate) mod handover;
 pub(crate) mod pause;
 mod removals;
 pub(crate) mod rollback;
+mod service_data;
 mod takeover;
 pub(crate) mod tree;
 pub(crate) mod versions;

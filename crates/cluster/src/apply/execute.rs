@@ -524,7 +524,7 @@ impl Applier<'_> {
 
 impl Applier<'_> {
     /// Attaches the last failure of each unfinished app to a failed deployment.
-    fn with_failures(&mut self, deployment: &Deployment) -> Arc<Deployment> {
+    pub(super) fn with_failures(&mut self, deployment: &Deployment) -> Arc<Deployment> {
         let failures = deployment.changes.iter().filter(|(_, it)| !it.settled).filter_map(|(app, change)| {
             let failure = self.state.apps.get(app)?.last_failure.as_ref()?;
             (Some(failure.version) == change.to).then(|| (app.clone(), Arc::clone(failure)))

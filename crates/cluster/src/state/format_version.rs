@@ -134,6 +134,9 @@ pub const COSTS: u32 = 11;
 /// Adds backing services and their generated passwords.
 pub(crate) const BACKING_SERVICES: u32 = 11;
 
+/// A service with data gets neither an older template nor an image with another sort order.
+pub(crate) const SERVICE_DATA: u32 = 13;
+
 /// A follower may forward a new admin token to the leader.
 pub const LOCAL_ADMIN_TOKENS: u32 = 12;
 

@@ -9,11 +9,12 @@ use crate::error::Result;
 use crate::output::table::Tone;
 use appfile::App;
 use serde_json::{Value, json};
+use wire::definition::with_deployed_template;
 use wire::settings;
 
 impl PreparedDeploy {
     /// Leaves each service as it is that the files declare without settings, if an app outside them uses it. Warns if
-    /// none of their apps has used it before.
+    /// none of their apps has used it before. Also keeps the templates of services if the servers do not.
     pub(crate) async fn keep_shared_services(&mut self, session: &mut Session<'_>) -> Result<()> {
         for (index, app) in self.sources.iter().flat_map(Source::apps).enumerate() {
             let Some(service) = &app.service else { continue };
@@ -21,6 +22,12 @@ impl PreparedDeploy {
             let request = Request::get("/v2/apps").with("id", format!("{group}/"));
             let Some((list, _)) = session.request_optional::<Value>(request).await? else { continue };
             let deployed = list["apps"].as_array().map(Vec::as_slice).unwrap_or_default();
+            let current = deployed.iter().find(|current| current["id"] == app.id);
+            if let Some(kept) = current.and_then(|current| with_deployed_template(&self.body["apps"][index], current))
+                && !servers_keep_templates(session).await?
+            {
+                self.body["apps"][index] = kept.into();
+            }
             let (own, others): (Vec<&str>, Vec<&str>) =
                 users(&app.id, deployed).partition(|user| self.ids.iter().any(|id| id == user));
             let Some(user) = others.first() else { continue };
@@ -42,6 +49,12 @@ impl PreparedDeploy {
         }
         Ok(())
     }
+}
+
+/// Servers up to 0.4.0, which all report 0.1.0, restart a service for another release's template.
+async fn servers_keep_templates(session: &Session<'_>) -> Result<bool> {
+    let (info, _) = session.request::<Value>(Request::get("/v2/info")).await?;
+    Ok(info["buildref"] != "ekiden 0.1.0")
 }
 
 /// Returns the deployed apps that use a service.

@@ -16,6 +16,8 @@ pub const VOLUME_DISAPPEARED: &str = "has disappeared from this node";
 pub enum FailureCode {
     /// A volume that had data no longer has its directory on the node.
     VolumeDisappeared { volume: InstanceId, directory: String },
+    /// PostgreSQL did not start, because the image does not sort text like the one that wrote the data.
+    SortOrder,
 }
 
 impl FailureCode {
@@ -32,6 +34,10 @@ impl FailureCode {
 impl fmt::Display for FailureCode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::SortOrder => f.write_str(
+                "the image's sort order does not match the database's indexes, so it was not started; run `ekiden \
+                 explain E0233` for the ways to change the image",
+            ),
             Self::VolumeDisappeared { volume, directory } => write!(
                 f,
                 "volume {volume} has disappeared from this node: {directory} is missing. If the node's disk is not \

@@ -18,6 +18,8 @@ pub struct DeployRequest {
     pub options: DeploymentOptions,
     /// Whether to resolve image names to digests again.
     pub refresh: bool,
+    /// Whether backing services get the newest built-in template, even if that restarts them.
+    pub upgrades_services: bool,
     /// If set, the deploy must match the plan with this ID.
     pub plan: Option<String>,
 }
@@ -42,6 +44,7 @@ const KNOWN: &[&str] = &[
     "ci",
     "plan",
     "refresh",
+    "upgradeServices",
     "release",
     "environment",
 ];
@@ -95,7 +98,8 @@ pub(super) fn deploy_fields(problems: &mut Problems, object: &Object, others: &[
     let refresh = object.boolean(problems, "refresh").unwrap_or(false);
     let plan = object.text(problems, "plan").map(str::to_owned);
     let apps = apps(problems, object);
-    DeployRequest { apps, force, options, refresh, plan }
+    let upgrades_services = object.boolean(problems, "upgradeServices").unwrap_or(false);
+    DeployRequest { apps, force, options, refresh, upgrades_services, plan }
 }
 
 fn apps(problems: &mut Problems, object: &Object) -> Vec<(AppId, RequestedApp)> {

@@ -95,6 +95,8 @@ recover() {
     rm -f "$recovered/standby.signal" "$recovered/backup_manifest"
     replay
     rm -r "$recovered/ekiden-wal"
+    # The templates of earlier releases lack the script.
+    [ ! -e /tmp/sort-order.sh ] || PGDATA=$recovered sh /tmp/sort-order.sh check_recovered
     new_archive "$recovered" >/dev/null
     switch_data
 }

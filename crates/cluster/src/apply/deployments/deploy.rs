@@ -84,6 +84,9 @@ impl Applier<'_> {
     pub(crate) fn deploy(&mut self, mut targets: Targets, force: bool) -> Result<(), Rejected> {
         self.keep_service_ports(&mut targets);
         self.keep_digests(&mut targets);
+        if !targets.is_adoption {
+            self.keep_service_templates(&mut targets);
+        }
         self.skip_rotated_runs(&mut targets);
         self.block_originals(&mut targets);
         let environments = self.environments_after(&targets);
@@ -99,6 +102,7 @@ impl Applier<'_> {
         self.check_paths(&targets)?;
         if !targets.is_adoption {
             self.check_backing_services(&targets)?;
+            self.check_service_data(&targets)?;
             self.check_shared_volumes(&targets)?;
             self.check_persistent_volumes(&targets)?;
             self.check_changed_secrets(&targets)?;

@@ -66,6 +66,7 @@ impl Applier<'_> {
                 .is_some_and(|it| it.0 == deployment.version)
         };
         targets.groups = deployment.groups.iter().filter(|(path, _)| unchanged_since(path)).cloned().collect();
+        self.keep_service_templates(&mut targets);
         self.skip_rotated_runs(&mut targets);
         self.sync_release_jobs(&mut targets)?;
         self.plan_jobs(&mut targets)?;

@@ -7,6 +7,7 @@ mod remove;
 pub(crate) mod replicas;
 mod rotate;
 mod switchover;
+mod upgrade;
 
 use crate::client::session::Session;
 use crate::error::Result;
@@ -26,6 +27,8 @@ pub enum Service {
     Switchover(switchover::Switchover),
     /// Give a service a new password
     Rotate(rotate::Rotate),
+    /// Restart a service with the newest template
+    Upgrade(upgrade::Upgrade),
     /// Remove a service that no app uses
     #[command(alias = "rm")]
     Remove(remove::Remove),
@@ -39,6 +42,7 @@ impl Service {
             Self::Replicas(it) => it.run(session).await,
             Self::Switchover(it) => it.run(session).await,
             Self::Rotate(it) => it.run(session).await,
+            Self::Upgrade(command) => command.run(session).await,
             Self::Remove(it) => it.run(session).await,
         }
     }
@@ -51,6 +55,7 @@ impl Service {
             Self::Replicas(it) => Some(&mut it.id),
             Self::Switchover(it) => Some(&mut it.id),
             Self::Rotate(it) => Some(&mut it.id),
+            Self::Upgrade(command) => Some(&mut command.id),
             Self::Remove(it) => Some(&mut it.id),
         }
     }
