@@ -1,5 +1,6 @@
 //! Apps, pods, groups and their instances.
 
+pub(crate) mod cli_versions;
 pub(crate) mod explain;
 pub(crate) mod groups;
 pub(crate) mod pods;

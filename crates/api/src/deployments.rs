@@ -1,7 +1,6 @@
 //! Deployments, dry runs and locks.
 
 mod apply;
-pub(crate) mod cli_versions;
 pub(crate) mod deploy;
 pub(crate) mod locks;
 pub(crate) mod manage;

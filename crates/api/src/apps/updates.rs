@@ -1,7 +1,7 @@
 //! Creates, updates, rolls back, restarts and deletes apps.
 
+use super::cli_versions;
 use crate::context::Api;
-use crate::deployments::cli_versions;
 use crate::transport::error::{Error, Missing, json};
 use crate::transport::request::Request;
 use crate::transport::response::{

@@ -1,6 +1,6 @@
 //! `POST /v3/deploy`: creates, replaces or patches apps in one idempotent deployment, as a CI pipeline needs.
 
-use super::cli_versions;
+use crate::apps::cli_versions;
 use crate::apps::updates::{UpdateKind, UpdateRequest, check_no_rescaling, resolve_all};
 use crate::context::Api;
 use crate::secrets::passwords;
