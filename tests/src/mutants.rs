@@ -8,11 +8,13 @@
 //! | `machine` | bugs in the replicated state machine and in planning |
 //! | `directories` | bugs in applying directories and in builds |
 //! | `edits` | helpers that corrupt a state |
+//! | `services` | bugs in the protection of a database's data |
 //! | `volumes` | bugs in the handling of persistent volumes |
 
 mod directories;
 mod edits;
 mod machine;
+mod services;
 mod volumes;
 
 pub use machine::{apply, by_wall_clock, view};
@@ -196,6 +198,10 @@ pub enum Mutant {
     IgnoresEnvironments,
     /// A pruned app is removed before its replacement starts.
     PrunesFirst,
+    /// A database gets an image with another C library.
+    IgnoresSortOrder,
+    /// A database gets the template of an older CLI.
+    AcceptsOlderTemplates,
     /// Gateways report each version of a canary release as the other.
     SwapsCanaryVersions,
     /// Every preview may run jobs on its base's data.
@@ -299,6 +305,8 @@ impl Mutant {
         (Self::IgnoresBuildSources, &["migrations"], 2),
         (Self::IgnoresEnvironments, &["environments"], 2),
         (Self::PrunesFirst, &["pruning"], 1),
+        (Self::IgnoresSortOrder, &["service-data"], 2),
+        (Self::AcceptsOlderTemplates, &["service-data"], 2),
         (Self::SwapsCanaryVersions, &["canaries"], 2),
         (Self::AllowsBaseMigrations, &["previews"], 3),
         (Self::ForgetsBaseGuards, &["previews"], 3),
@@ -322,6 +330,11 @@ impl Mutant {
     /// Whether this bug shows only with the workload of [`crate::sim::directories`].
     pub const fn needs_directories(self) -> bool {
         matches!(self, Self::IgnoresEnvironments | Self::PrunesFirst)
+    }
+
+    /// Whether this bug shows only with the workload of [`crate::sim::services`].
+    pub const fn needs_services(self) -> bool {
+        matches!(self, Self::IgnoresSortOrder | Self::AcceptsOlderTemplates)
     }
 
     /// Parses a name as `Debug` prints it.

@@ -35,6 +35,7 @@ mod previews;
 mod progress;
 mod pruning;
 mod residents;
+mod service_data;
 mod triggers;
 mod uniqueness;
 mod update_limits;
@@ -343,6 +344,13 @@ impl Checks {
             Box::<environments::Environments>::default(),
             Box::<pruning::Pruning>::default(),
         ];
+        Self { checks, violation: None }
+    }
+
+    /// The checkers for the workload of [`crate::sim::services`].
+    pub(crate) fn for_services() -> Self {
+        let checks: Vec<Box<dyn Check>> =
+            vec![Box::<agreement::Agreement>::default(), Box::<service_data::ServiceData>::default()];
         Self { checks, violation: None }
     }
 

@@ -280,6 +280,8 @@ pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
         Some(Mutant::IgnoresBuildSources) => super::directories::ignore_build_sources(state, entry),
         Some(Mutant::IgnoresEnvironments) => super::directories::ignore_environments(state, entry),
         Some(Mutant::PrunesFirst) => super::directories::prune_first(state, entry),
+        Some(Mutant::IgnoresSortOrder) => super::services::ignore_sort_order(state, entry),
+        Some(Mutant::AcceptsOlderTemplates) => super::services::accept_older_templates(state, entry),
         Some(Mutant::ForgetsFailedReleases) => {
             let res = state.apply(entry);
             if state.apps().any(|it| it.is_blocked() && it.deployment.is_none()) {

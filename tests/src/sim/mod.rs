@@ -39,6 +39,7 @@ mod leader;
 mod nodes;
 mod reachability;
 mod servers;
+pub mod services;
 mod sessions;
 mod users;
 

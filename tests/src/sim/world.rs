@@ -223,6 +223,9 @@ fn simulate_with(seed: u64, rng: Rng, options: Options, mutant: Option<Mutant>, 
     if super::directories::SEEDS.contains(&seed) || mutant.is_some_and(Mutant::needs_directories) {
         (world.workload, world.checks) = (super::directories::command, Checks::for_directories());
     }
+    if super::services::SEEDS.contains(&seed) || mutant.is_some_and(Mutant::needs_services) {
+        (world.workload, world.checks) = (super::services::command, Checks::for_services());
+    }
     if canaries::SEEDS.contains(&seed) || mutant == Some(Mutant::SwapsCanaryVersions) {
         world.workload = canaries::command;
         world.judge_canaries(Profile::Steady, 3_000);

@@ -117,6 +117,16 @@ fn applied_directories_keep_their_invariants() {
 }
 
 #[test]
+fn databases_keep_their_template_and_sort_order() {
+    let seeds: Vec<u64> = tests::sim::services::SEEDS.take(4).collect();
+    let results = for_each(&seeds, |seed| simulate(*seed, None, false));
+    let failures = violations(&results);
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+    let all: RunStats = results.iter().map(|result| result.stats).sum();
+    assert!(all.starts > 3 * seeds.len() as u64, "too few containers: {all}");
+}
+
+#[test]
 fn scheduled_job_runs_exactly_once_across_failovers() {
     let seeds: Vec<u64> = (1..=8).collect();
     for (seed, runs) in seeds.iter().zip(for_each(&seeds, |seed| jobs::simulate(*seed, 25))) {

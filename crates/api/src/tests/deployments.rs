@@ -2,12 +2,14 @@
 
 pub(crate) mod archive;
 mod canaries;
+mod cli_versions;
 pub(crate) mod deploy;
 mod directories;
 pub(crate) mod environments;
 pub(crate) mod locks;
 pub(crate) mod planning;
 mod rollback;
+mod sort_order;
 pub(crate) mod waiting;
 
 use super::harness::{TestApi, app};
