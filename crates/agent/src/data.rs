@@ -10,6 +10,8 @@ mod compress;
 mod damage;
 mod download;
 mod extract;
+#[cfg(any(test, feature = "testing"))]
+pub(crate) mod fake_bucket;
 mod incremental;
 mod keys;
 mod pack;
@@ -18,7 +20,9 @@ mod repository;
 mod restic;
 mod restore;
 mod snapshots;
+mod staging;
 mod store_access;
+mod store_check;
 mod store_plan;
 mod stores;
 mod take;
@@ -35,6 +39,7 @@ use crate::dirs::Dirs;
 use crate::docker::Docker;
 use model::protocol::{DataQuery, DataResponse, DataState};
 use model::{DataSnapshot, InstanceId, PathId, SnapshotName, Timestamp};
+use snapshots::Selection;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
@@ -64,6 +69,8 @@ struct Inner {
     dirs: Dirs,
     pool: BlockingPool,
     attempts: Mutex<Attempts>,
+    /// The last scheduled backup of each app and volume, for when the store cannot be listed.
+    last_backups: Mutex<BTreeMap<(PathId, Option<InstanceId>), DataSnapshot>>,
     /// Instances whose restore command did not finish, and whose containers may still be running.
     interrupted: Mutex<BTreeSet<InstanceId>>,
     verifications: verifications::Verifications,
@@ -86,6 +93,7 @@ impl Data {
             dirs,
             pool,
             attempts: Mutex::default(),
+            last_backups: Mutex::default(),
             interrupted,
             verifications,
             archivers: wal::Archivers::default(),
@@ -113,8 +121,14 @@ impl Data {
     /// Handles a server's query.
     pub(crate) async fn handle(&self, docker: &Docker, query: DataQuery) -> Result<Vec<DataResponse>, String> {
         match query {
-            DataQuery::List => self.list().await,
-            DataQuery::ListWindows => self.list_windows().await,
+            DataQuery::List => self.list(Selection::All).await,
+            DataQuery::ListNamed(names) => {
+                let mut listed = self.list(Selection::Names(&names)).await?;
+                listed.extend(self.inner.verifications.is_running().then_some(DataResponse::Verifying));
+                Ok(listed)
+            }
+            DataQuery::ListWindows => self.list_windows(None).await,
+            DataQuery::ListNamedWindows(names) => self.list_windows(Some(&names)).await,
             DataQuery::ListArchivers => Ok(self.archiver_statuses()),
             DataQuery::FlushWal(app) => {
                 self.flush_wal(&app).await;
@@ -129,15 +143,21 @@ impl Data {
         }
     }
 
-    async fn list(&self) -> Result<Vec<DataResponse>, String> {
+    async fn list(&self, selection: Selection<'_>) -> Result<Vec<DataResponse>, String> {
         // Attempts are read first: one that finishes while the store is being listed must not be missing from both.
         let attempts = self.attempts().clone();
         let verifications = self.inner.verifications.attempts();
-        let Gathered { found, errors } = self.list_stores(None).await?;
-        let mut stored: Vec<_> = found.into_iter().rev().flat_map(|(_, listing)| listing).collect();
+        let Gathered { found, mut errors } = match selection {
+            Selection::Names([]) => Gathered { found: Vec::new(), errors: Vec::new() },
+            _ => self.list_stores(selection).await?,
+        };
+        let mut stored = Vec::new();
+        for (_, listing) in found.into_iter().rev() {
+            stored.extend(listing.snapshots);
+            errors.extend(listing.read_error);
+        }
         // Of the copies of a snapshot in several stores, the last counts.
         stored.sort_by_key(|(_, state)| *state == DataState::Kept);
-        self.mark_inaccessible(&mut stored).await?;
         for (snapshot, _) in &mut stored {
             let attempt = verifications.iter().find(|it| it.snapshot == snapshot.id());
             snapshot.verification_attempt = attempt.map(|it| Box::new(it.verification.clone()));
@@ -157,8 +177,8 @@ impl Data {
         if let [only] = &self.in_each_store()[..] {
             only.store()?.remove(&name.name, taken).await?;
         } else {
-            let Gathered { mut found, mut errors } = self.list_stores(Some(&name.name)).await?;
-            found.retain(|(_, listing)| listing.iter().any(|(snapshot, _)| snapshot.taken == taken));
+            let Gathered { mut found, mut errors } = self.list_stores(Selection::Snapshot(name)).await?;
+            found.retain(|(_, listing)| !listing.snapshots.is_empty());
             if let Some(error) = errors.pop().filter(|_| found.is_empty() && !self.attempts().contains_key(&key)) {
                 return Err(error);
             }

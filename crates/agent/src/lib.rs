@@ -62,6 +62,8 @@ mod writeback;
 
 pub use config::{Args, Config, ConfigError, DiagnosticsConfig};
 pub use consul_agent::Config as ConsulConfig;
+#[cfg(any(test, feature = "testing"))]
+pub use data::fake_bucket::{BucketRequest, FakeBucket};
 #[cfg(feature = "testing")]
 pub use docker::parse;
 pub use docker::{
@@ -291,7 +293,7 @@ pub async fn run(
         node: config.name,
         identity: dir.id,
         clock: Clock::new(),
-        docker,
+        docker: docker.clone(),
         data: data.clone(),
         dirs,
         diagnostics,
@@ -318,6 +320,7 @@ pub async fn run(
     };
     driver.run(shutdown, config.announces_restart).await;
     data.stop_archivers();
+    docker.end_pauses().await;
     data.stop_verification().await;
     tasks.shutdown().await;
     // A hung disk must not prevent the exit.

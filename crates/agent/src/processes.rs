@@ -137,6 +137,24 @@ pub(crate) fn kill_in_container(id: &str) -> usize {
     }
 }
 
+/// Kills the runtime's processes that are starting a command in a container, and returns their number.
+pub(crate) fn kill_starting_execs(id: &str) -> usize {
+    let mut count = 0;
+    for (pid, process) in all_pids().filter_map(|pid| Some((pid, read_stat(pid)?))) {
+        if is_starting_exec(&fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default(), id) {
+            signal(pid, process.start_time, Signal::KILL);
+            count += 1;
+        }
+    }
+    count
+}
+
+/// Returns whether this is containerd's call of an OCI runtime, which exits as soon as the command runs.
+fn is_starting_exec(command_line: &str, id: &str) -> bool {
+    let words: Vec<&str> = command_line.split_terminator('\0').collect();
+    words.last() == Some(&id) && ["exec", "--process", "--detach"].iter().all(|word| words.contains(word))
+}
+
 /// Returns whether the contents of `/proc/PID/cgroup` name this container, as Docker's cgroupfs or systemd driver does.
 fn is_in_container(cgroups: &str, id: &str) -> bool {
     let scope = format!("docker-{id}.scope");
@@ -221,6 +239,18 @@ mod tests {
         let mut first = [0];
         std::io::Read::read_exact(child.stdout.as_mut().unwrap(), &mut first).unwrap();
         child
+    }
+
+    #[test]
+    fn recognizes_only_the_start_of_a_command_in_the_given_container() {
+        for (line, expected) in [
+            ("runc --root /run exec --process /tmp/p --detach --pid-file /p abc ", true),
+            ("runc --root /run exec --process /tmp/p --detach --pid-file /p other ", false),
+            ("runc --root /run resume abc ", false),
+            ("docker exec --detach abc echo abc ", false),
+        ] {
+            assert_eq!(is_starting_exec(&line.replace(' ', "\0"), "abc"), expected, "{line}");
+        }
     }
 
     #[test]

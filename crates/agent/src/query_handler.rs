@@ -28,6 +28,8 @@ use tokio::time::timeout;
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for sending one short response.
 const SEND_TIMEOUT: Duration = Duration::from_secs(10);
+/// The interval between heartbeats while a query waits for the snapshot store.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
 /// Maximum number of concurrent queries.
 const QUERIES_MAX: usize = 64;
 
@@ -116,9 +118,10 @@ impl QueryHandler {
             AgentQuery::UsageHistory(path) => self.send_usage_history(&path, link).await,
             AgentQuery::Image(query) => self.send_image(&query, link).await,
             AgentQuery::Orphans => self.send_orphans(link).await,
-            AgentQuery::Data(query) => self.send_data(query, link).await,
             AgentQuery::Exec(_) if !self.allows_exec() => exec::refuse(link).await,
             AgentQuery::Tunnel(query) if query.target.needs_exec() && !self.allows_exec() => exec::refuse(link).await,
+            AgentQuery::Data(query) => self.send_data(query, false, link).await,
+            AgentQuery::DataWithHeartbeats(query) => self.send_data(query, true, link).await,
             AgentQuery::Exec(query) => exec::serve(&self.docker, query, link).await,
             AgentQuery::Tunnel(query) => {
                 // Tunnels have their own limits. A connection pool must not crowd out the probes of replicas.
@@ -149,8 +152,21 @@ impl QueryHandler {
         Ok(())
     }
 
-    async fn send_data(&self, query: DataQuery, mut link: Link<Stream>) -> Result<(), Error> {
-        let responses = self.data.handle(&self.docker, query).await;
+    async fn send_data(&self, query: DataQuery, has_heartbeats: bool, mut link: Link<Stream>) -> Result<(), Error> {
+        let must_finish = matches!(query, DataQuery::Remove(_));
+        let mut work = Box::pin(self.data.handle(&self.docker, query));
+        let responses = loop {
+            match timeout(HEARTBEAT_INTERVAL, &mut work).await {
+                Ok(responses) => break responses,
+                Err(_) if has_heartbeats => {
+                    let sent = timeout(SEND_TIMEOUT, link.send(&DataResponse::Heartbeat)).await;
+                    if !must_finish {
+                        sent.map_err(|_| Error::TooSlow)??;
+                    }
+                }
+                Err(_) => {}
+            }
+        };
         let responses = responses.unwrap_or_else(|reason| vec![DataResponse::Failed { reason }]);
         for response in responses.iter().chain([&DataResponse::End]) {
             timeout(SEND_TIMEOUT, link.send(response)).await.map_err(|_| Error::TooSlow)??;

@@ -175,7 +175,12 @@ impl Scoped {
         let Some(part) = self.filter.clone() else { return self.inner.data(node, query) };
         // The scoped state already restricts the source app, so only the snapshot's name is checked here.
         let name = match &query {
-            DataQuery::List | DataQuery::ListWindows | DataQuery::ListArchivers | DataQuery::CheckStores(_) => None,
+            DataQuery::List
+            | DataQuery::ListNamed(_)
+            | DataQuery::ListNamedWindows(_)
+            | DataQuery::ListWindows
+            | DataQuery::ListArchivers
+            | DataQuery::CheckStores(_) => None,
             DataQuery::FlushWal(app) => Some(app),
             DataQuery::Take(it) => Some(&it.name),
             DataQuery::Remove(it) => Some(&it.name),
@@ -190,7 +195,11 @@ impl Scoped {
             DataResponse::Window(window) => part.scope.covers(window.app.as_str()),
             DataResponse::Archiver(status) => part.scope.covers(status.app.as_str()),
             DataResponse::Stores(_) => part.scope.is_root(),
-            DataResponse::End | DataResponse::Failed { .. } | DataResponse::Incomplete { .. } => true,
+            DataResponse::End
+            | DataResponse::Heartbeat
+            | DataResponse::Verifying
+            | DataResponse::Failed { .. }
+            | DataResponse::Incomplete { .. } => true,
         };
         self.inner.data(node, query).filter(move |it| ready(is_seen(it))).boxed()
     }

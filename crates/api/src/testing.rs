@@ -510,12 +510,16 @@ impl ControlPlane for FakeControlPlane {
     fn data(&self, _: &NodeId, query: DataQuery) -> BoxStream<'static, DataResponse> {
         let kept = &mut self.inner().data;
         let responses = match query {
-            DataQuery::List => {
+            DataQuery::List | DataQuery::ListNamed(_) => {
+                let is_listed = |snapshot: &&DataSnapshot| match &query {
+                    DataQuery::ListNamed(names) => names.contains(&snapshot.name),
+                    _ => true,
+                };
                 let state = |it: &DataSnapshot| match it.kept_bytes {
                     0 => DataState::Broken("it is truncated".to_owned()),
                     _ => DataState::Kept,
                 };
-                kept.iter().map(|it| DataResponse::Snapshot(it.clone(), state(it))).collect()
+                kept.iter().filter(is_listed).map(|it| DataResponse::Snapshot(it.clone(), state(it))).collect()
             }
             DataQuery::Take(it) if it.dump.as_deref() == Some("false") => {
                 vec![DataResponse::Failed { reason: "its dump command ended with exit code 1".to_owned() }]
@@ -532,7 +536,10 @@ impl ControlPlane for FakeControlPlane {
                 }
                 Vec::new()
             }
-            DataQuery::ListWindows | DataQuery::ListArchivers | DataQuery::FlushWal(_) => Vec::new(),
+            DataQuery::ListWindows
+            | DataQuery::ListNamedWindows(_)
+            | DataQuery::ListArchivers
+            | DataQuery::FlushWal(_) => Vec::new(),
             DataQuery::CheckStores(candidate) => {
                 let is_read_only = candidate.is_some_and(|store| store.location.url == "/read-only");
                 let write_error = is_read_only.then(|| "read-only file system".to_owned());

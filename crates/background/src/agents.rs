@@ -10,8 +10,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// A store that does not respond within this time is reported as unreachable.
+/// An agent that sends nothing about its store for this long is reported as unreachable.
 const STORE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The limit for a whole query. It is below the minute for which clients and followers wait.
+const STORE_DEADLINE: Duration = Duration::from_secs(50);
 
 /// A way to reach agents. A task sees all responses, and a handler only those in its caller's scope.
 pub trait Agents: Sync {
@@ -89,22 +92,49 @@ pub fn usage_at(used: &Usage<Vec<Option<u64>>>, at: usize) -> Usage<Option<u64>>
     }
 }
 
+/// An agent's response to a query for snapshots.
+#[derive(Debug, Default)]
+pub struct StoreListing {
+    pub snapshots: Vec<(DataSnapshot, DataState)>,
+    /// Why there may be more snapshots.
+    pub incomplete: Option<String>,
+    /// The node is running a verification.
+    pub is_verifying: bool,
+}
+
 /// Sends `query` to the snapshot store of one node.
 ///
 /// # Errors
 ///
-/// Returns the reason that the agent gave, or that it did not respond.
+/// Returns the reason that the agent gave, that it did not respond, or why its list is incomplete.
 pub async fn query_store(
     agents: &impl Agents,
     node: &NodeId,
     query: DataQuery,
 ) -> Result<Vec<(DataSnapshot, DataState)>, String> {
-    let snapshots =
-        query_store_responses(agents, node, query).await?.into_iter().filter_map(|response| match response {
-            DataResponse::Snapshot(snapshot, state) => Some((snapshot, state)),
-            _ => None,
-        });
-    Ok(snapshots.collect())
+    let listing = list_store(agents, node, query).await?;
+    listing.incomplete.map_or(Ok(listing.snapshots), Err)
+}
+
+/// Like [`query_store`], for callers that can use an incomplete list.
+///
+/// # Errors
+///
+/// Returns the reason that the agent gave, or that it did not respond.
+pub async fn list_store(agents: &impl Agents, node: &NodeId, query: DataQuery) -> Result<StoreListing, String> {
+    let mut listing = StoreListing::default();
+    for response in query_store_responses(agents, node, query).await? {
+        match response {
+            DataResponse::Snapshot(snapshot, state) => {
+                listing.is_verifying |= snapshot.is_being_verified();
+                listing.snapshots.push((snapshot, state));
+            }
+            DataResponse::Incomplete { reason } => listing.incomplete = Some(reason),
+            DataResponse::Verifying => listing.is_verifying = true,
+            _ => {}
+        }
+    }
+    Ok(listing)
 }
 
 /// Searches the stores of these nodes with a listing `query`, and keeps track of what could not be read.
@@ -129,17 +159,57 @@ pub async fn query_store_responses(
     query: DataQuery,
 ) -> Result<Vec<DataResponse>, String> {
     let mut responses = agents.query_data(node, query);
+    let silence = |_| format!("its agent did not respond within {} s", STORE_TIMEOUT.as_secs());
     let all = async {
         let mut all = Vec::new();
-        while let Some(response) = responses.next().await {
+        while let Some(response) = timeout(STORE_TIMEOUT, responses.next()).await.map_err(silence)? {
             match response {
                 DataResponse::End => break,
                 DataResponse::Failed { reason } => return Err(reason),
+                DataResponse::Heartbeat => {}
                 other => all.push(other),
             }
         }
         Ok(all)
     };
-    let silence = || format!("its agent did not respond within {} s", STORE_TIMEOUT.as_secs());
-    timeout(STORE_TIMEOUT, all).await.unwrap_or_else(|_| Err(silence()))
+    let seconds = STORE_DEADLINE.as_secs();
+    let slow = |_| Err(format!("its agent was still waiting for the snapshot store after {seconds} s; try again"));
+    timeout(STORE_DEADLINE, all).await.unwrap_or_else(slow)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// An agent that sends each response after this many seconds.
+    struct SlowAgent(u64, Vec<DataResponse>);
+
+    impl Agents for SlowAgent {
+        fn query_stats(&self, _: &NodeId, _: StatsQuery) -> BoxStream<'static, StatsResponse> {
+            stream::empty().boxed()
+        }
+
+        fn query_data(&self, _: &NodeId, _: DataQuery) -> BoxStream<'static, DataResponse> {
+            let delay = Duration::from_secs(self.0);
+            let send = move |response| async move {
+                tokio::time::sleep(delay).await;
+                response
+            };
+            stream::iter(self.1.clone()).then(send).boxed()
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn waits_for_a_working_agent_and_never_returns_a_partial_list() {
+        let incomplete = DataResponse::Incomplete { reason: "access denied".to_owned() };
+        for (agent, expected) in [
+            (SlowAgent(2, vec![DataResponse::Heartbeat; 20]), "Ok([])"),
+            (SlowAgent(2, vec![DataResponse::Heartbeat; 30]), "still waiting"),
+            (SlowAgent(11, vec![DataResponse::End]), "did not respond"),
+            (SlowAgent(0, vec![incomplete]), "access denied"),
+        ] {
+            let result = format!("{:?}", query_store(&agent, &NodeId::new("n1"), DataQuery::List).await);
+            assert!(result.contains(expected), "{result}");
+        }
+    }
 }

@@ -52,6 +52,8 @@ pub struct Listing {
     pub snapshots: Vec<(DataSnapshot, DataState)>,
     /// Why the latest listing failed.
     pub error: Option<String>,
+    /// A part of the store could not be read, so the app may have more snapshots.
+    pub is_incomplete: bool,
     /// The nodes that listed the same store when they last responded.
     pub shared_with: BTreeSet<NodeId>,
 }
@@ -157,6 +159,12 @@ impl Observation {
         for (store, peers) in self.stores.values_mut().zip(found) {
             store.shared_with = peers;
         }
+    }
+
+    /// Returns the snapshots that were being taken at the latest listing, with their nodes.
+    pub fn in_progress(&self) -> impl Iterator<Item = (&NodeId, &DataSnapshot)> {
+        let current = self.copies().filter(|(node, ..)| self.stores[*node].error.is_none());
+        current.filter(|(.., state)| **state == DataState::Making).map(|(node, snapshot, _)| (node, snapshot))
     }
 
     /// Returns every copy of a snapshot, with its node.
@@ -284,6 +292,7 @@ impl Assessor<'_> {
         // A new leader looks before the agents have connected, and would miss a failure until the next refresh.
         let is_expected = source.and_then(|it| self.state.node(it.node)).is_some_and(|node| !node.is_lost());
         let poll_at = if is_expected && !is_listed { now.plus_ms(POLL_MS_MIN) } else { poll_at };
+        let is_complete = self.seen.stores.values().all(|store| store.error.is_none() && !store.is_incomplete);
         let mut report = Report {
             status: if last.is_some() { Status::Ok } else { Status::Pending },
             reason: None,
@@ -296,7 +305,9 @@ impl Assessor<'_> {
             next,
             take: None,
             verification,
-            is_unprotected: is_listed && !self.seen.copies().any(|(_, _, state)| *state == DataState::Kept),
+            is_unprotected: is_listed
+                && is_complete
+                && !self.seen.copies().any(|(_, _, state)| *state == DataState::Kept),
             check_at: next.map_or(poll_at, |it| it.min(poll_at)),
         };
         let covered = last.map_or(self.since, |it| it.taken.max(self.since));
@@ -317,7 +328,7 @@ impl Assessor<'_> {
             let check_at = now.plus_ms(POLL_MS_MIN);
             return Report { status: Status::Unknown, reason: Some(reason), check_at, ..report };
         }
-        let is_running = self.seen.copies().any(|it| it.1.app == self.app.id && *it.2 == DataState::Making);
+        let is_running = self.seen.in_progress().any(|(_, snapshot)| snapshot.app == self.app.id);
         let obstacle = self.obstacle(source);
         let store_error = source.and_then(|it| {
             let error = self.seen.stores.get(it.node)?.error.as_ref()?;
@@ -330,7 +341,8 @@ impl Assessor<'_> {
         let failures = failures.chain(attempt.and_then(|it| Some((it.at, it.error.as_ref()?))));
         let failure = failures.filter(|it| it.0 > covered).max();
         let tried = failure.map(|it| it.0).max(attempt.map(|it| it.at));
-        if !is_running && obstacle.is_none() && store_error.is_none() && self.may_try(due, tried) {
+        // A store that cannot be listed may still accept a backup. The agent skips one that it has already taken.
+        if !is_running && obstacle.is_none() && (store_error.is_none() || is_expected) && self.may_try(due, tried) {
             report.take = source.map(|it| (it.node.clone(), self.request(it, due)));
             report.check_at = now.plus_ms(POLL_MS_MIN);
         }

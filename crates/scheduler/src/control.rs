@@ -518,7 +518,8 @@ impl ControlPlane for Control {
         if let DataQuery::Verify(request) = &mut query {
             request.secrets = self.hub().vault().decrypt_for(request.assignment.as_slice(), &self.local());
         }
-        self.query_agent(node, AgentQuery::Data(query))
+        let state = self.local();
+        self.query_agent(node, query.for_agent(state.node(node).map(|node| &*node.description)))
     }
 
     async fn copy_volume(

@@ -6,7 +6,7 @@
 mod proxy;
 mod upload;
 
-pub use upload::upload;
+pub use upload::Uploader;
 
 use model::Plaintext;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
@@ -16,11 +16,14 @@ use object_store::{ClientConfigKey, ObjectStore, RetryConfig};
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
-/// The time limit of a request that uploads one part. The client's default, 30 seconds, is too short for slow links.
-const UPLOAD_TIMEOUT: &str = "10m";
+/// The time limit of a request with little data, and the time after which it is not repeated. A request that stalls is
+/// therefore sent twice.
+const SHORT_TIMEOUT: &str = "10s";
+const SHORT_RETRY_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Retries for other requests. Kept low so that the cause of a failure reaches the caller before it times out.
+/// Retries for all requests but large uploads. Kept low so that the cause of a failure reaches the caller before it times out.
 const RETRIES: usize = 4;
 
 /// Unvalidated store settings.
@@ -90,15 +93,21 @@ impl Config {
         self.open_with(|it| it.with_retry(RetryConfig { max_retries: RETRIES, ..RetryConfig::default() }))
     }
 
-    /// Opens the store with time limits that suit large uploads; see [`upload()`].
+    /// Opens the store with time limits that notice a stalled request soon. The caller must resume long downloads.
     ///
     /// # Errors
-    /// The reason why the store cannot be used.
-    pub fn open_for_uploads(&self) -> Result<(Arc<dyn ObjectStore>, Prefix), String> {
-        self.open_with(|it| match std::env::var_os("AWS_TIMEOUT") {
-            Some(_) => it,
-            None => it.with_config(AmazonS3ConfigKey::Client(ClientConfigKey::Timeout), UPLOAD_TIMEOUT),
-        })
+    /// Returns the reason why the store cannot be used.
+    pub fn open_for_short_requests(&self) -> Result<(Arc<dyn ObjectStore>, Prefix), String> {
+        self.open_with(for_short_requests)
+    }
+
+    /// Returns the endpoint without the bucket's name, if it includes that. Some providers show it in this form.
+    pub fn endpoint_without_bucket(&self) -> Option<String> {
+        let bucket = self.store.strip_prefix("s3://")?.split('/').next()?;
+        let (scheme, rest) = self.endpoint.as_ref()?.trim_end_matches('/').split_once("://")?;
+        let in_path = rest.split_once('/').filter(|(_, path)| path.split('/').next() == Some(bucket));
+        let host = in_path.map(|(host, _)| host).or_else(|| rest.strip_prefix(bucket)?.strip_prefix('.'))?;
+        Some(format!("{scheme}://{host}"))
     }
 
     fn open_with(
@@ -137,9 +146,34 @@ pub fn describe(error: &dyn std::error::Error) -> String {
     text
 }
 
+fn for_short_requests(builder: AmazonS3Builder) -> AmazonS3Builder {
+    let retry = RetryConfig { max_retries: RETRIES, retry_timeout: SHORT_RETRY_TIMEOUT, ..RetryConfig::default() };
+    with_default_timeout(builder, SHORT_TIMEOUT).with_retry(retry)
+}
+
+fn with_default_timeout(builder: AmazonS3Builder, timeout: &str) -> AmazonS3Builder {
+    match std::env::var_os("AWS_TIMEOUT") {
+        Some(_) => builder,
+        None => builder.with_config(AmazonS3ConfigKey::Client(ClientConfigKey::Timeout), timeout),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn finds_the_name_of_the_bucket_in_an_endpoint() {
+        for (endpoint, expected) in [
+            ("https://s3.example/data/", Some("https://s3.example")),
+            ("https://s3.example/data/prod", Some("https://s3.example")),
+            ("https://data.s3.example", Some("https://s3.example")),
+            ("https://database.example/storage", None),
+        ] {
+            let config = Args { endpoint: Some(endpoint.to_owned()), ..Args::default() }.check("s3://data/prod");
+            assert_eq!(config.unwrap().endpoint_without_bucket().as_deref(), expected);
+        }
+    }
 
     #[test]
     fn invalid_settings_name_the_key() {

@@ -1,9 +1,13 @@
 //! Uploads that leave nothing behind when they fail. A bucket keeps, and bills for, the parts of an unfinished upload,
 //! and the writers of `object_store` do not abort one whose last parts fail.
 
+use crate::{Config, describe, for_short_requests, with_default_timeout};
+use object_store::aws::Checksum;
 use object_store::path::Path;
-use object_store::{MultipartUpload, ObjectStore, ObjectStoreExt};
+use object_store::{MultipartUpload, ObjectStore, ObjectStoreExt, PutPayload};
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::task::JoinSet;
 
@@ -14,45 +18,118 @@ const PARTS_MAX: u64 = 9_000;
 /// The number of parts that are uploaded concurrently.
 const CONCURRENT_PARTS: usize = 4;
 
-/// Stores `content`, which has about `size` bytes, in parts if it is large.
+/// The time limit of a request that uploads one part. The client's default, 30 seconds, is too short for slow links.
+const UPLOAD_TIMEOUT: &str = "10m";
+
+/// An object up to this size gets the time limit of a short request instead.
+const SMALL_BYTES_MAX: usize = 256 << 10;
+
+/// Writes objects to a store.
 ///
-/// # Errors
-/// Fails if reading or a request fails.
-pub async fn upload(
-    objects: &dyn ObjectStore,
-    path: &Path,
-    content: impl AsyncRead + Unpin,
-    size: u64,
-) -> io::Result<()> {
-    let mut parts = Parts { content, part_size: part_size(size) };
-    let first = parts.read().await?;
-    if (first.len() as u64) < parts.part_size {
-        objects.put(path, first.into()).await?;
-        return Ok(());
+/// A bucket with Object Lock requires a checksum header, which some other services reject. The header is therefore
+/// sent once the bucket has asked for it.
+#[derive(Debug)]
+pub struct Uploader {
+    config: Config,
+    needs_checksum: AtomicBool,
+    /// By whether they send the header, and whether they are for small objects.
+    clients: [[OnceLock<Arc<dyn ObjectStore>>; 2]; 2],
+}
+
+impl Uploader {
+    pub fn new(config: Config) -> Self {
+        Self { config, needs_checksum: AtomicBool::new(false), clients: Default::default() }
     }
-    let mut upload = objects.put_multipart(path).await?;
-    let result = parts.send(first, upload.as_mut()).await;
-    if result.is_err() {
-        let _ = upload.abort().await;
+
+    /// Stores an object that is in memory.
+    ///
+    /// # Errors
+    /// Fails if a request fails.
+    pub async fn put(&self, path: &Path, content: &[u8]) -> io::Result<()> {
+        self.upload(path, content, content.len() as u64).await
     }
-    result
+
+    /// Stores `content`, which has about `size` bytes, in parts if it is large.
+    ///
+    /// # Errors
+    /// Fails if reading or a request fails.
+    pub async fn upload(&self, path: &Path, content: impl AsyncRead + Unpin, size: u64) -> io::Result<()> {
+        let mut parts = Parts { content, part_size: part_size(size), capacity: size.min(part_size(size)) as usize };
+        let first = PutPayload::from(parts.read().await?);
+        let is_whole = (first.content_length() as u64) < parts.part_size;
+        let begun = match self.begin(path, first.clone(), is_whole).await {
+            Err(error) if asks_for_checksum(&error) => {
+                self.needs_checksum.store(true, Ordering::Relaxed);
+                self.begin(path, first, is_whole).await
+            }
+            begun => begun,
+        };
+        let Some(mut upload) = begun? else { return Ok(()) };
+        let result = parts.send(upload.as_mut()).await;
+        if result.is_err() {
+            let _ = upload.abort().await;
+        }
+        result
+    }
+
+    /// Sends a whole object, or its first part. Returns the upload for the remaining parts.
+    async fn begin(
+        &self,
+        path: &Path,
+        first: PutPayload,
+        is_whole: bool,
+    ) -> io::Result<Option<Box<dyn MultipartUpload>>> {
+        let objects = self.client(first.content_length() <= SMALL_BYTES_MAX)?;
+        if is_whole {
+            objects.put(path, first).await?;
+            return Ok(None);
+        }
+        let mut upload = objects.put_multipart(path).await?;
+        if let Err(error) = upload.put_part(first).await {
+            let _ = upload.abort().await;
+            return Err(error.into());
+        }
+        Ok(Some(upload))
+    }
+
+    fn client(&self, is_small: bool) -> io::Result<&Arc<dyn ObjectStore>> {
+        let needs_checksum = self.needs_checksum.load(Ordering::Relaxed);
+        let client = &self.clients[usize::from(needs_checksum)][usize::from(is_small)];
+        if let Some(client) = client.get() {
+            return Ok(client);
+        }
+        let opened = self.config.open_with(|builder| {
+            let builder = if needs_checksum { builder.with_checksum_algorithm(Checksum::SHA256) } else { builder };
+            if is_small { for_short_requests(builder) } else { with_default_timeout(builder, UPLOAD_TIMEOUT) }
+        });
+        let (objects, _) = opened.map_err(io::Error::other)?;
+        Ok(client.get_or_init(|| objects))
+    }
+}
+
+fn asks_for_checksum(error: &io::Error) -> bool {
+    let text = describe(error).to_ascii_lowercase();
+    text.contains("x-amz-checksum") || text.contains("content-md5")
 }
 
 struct Parts<R> {
     content: R,
     part_size: u64,
+    /// The expected size of a part.
+    capacity: usize,
 }
 
 impl<R: AsyncRead + Unpin> Parts<R> {
     /// Returns the next part, which is empty at the end.
     async fn read(&mut self) -> io::Result<Vec<u8>> {
-        let mut part = Vec::with_capacity(self.part_size as usize);
+        let mut part = Vec::with_capacity(self.capacity);
         (&mut self.content).take(self.part_size).read_to_end(&mut part).await?;
         Ok(part)
     }
 
-    async fn send(&mut self, mut part: Vec<u8>, upload: &mut dyn MultipartUpload) -> io::Result<()> {
+    async fn send(&mut self, upload: &mut dyn MultipartUpload) -> io::Result<()> {
         let mut requests = JoinSet::new();
+        let mut part = self.read().await?;
         while !part.is_empty() {
             requests.spawn(upload.put_part(part.into()));
             if requests.len() >= CONCURRENT_PARTS
@@ -77,7 +154,6 @@ fn part_size(size: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Config;
     use model::Plaintext;
     use std::io::{BufRead as _, BufReader, Write as _};
     use std::net::{TcpListener, TcpStream};
@@ -91,7 +167,7 @@ mod tests {
         }
     }
 
-    /// Responds to one request as a bucket that begins uploads and rejects their parts.
+    /// Responds to one request as a bucket that begins uploads and rejects their second part, and any without a checksum.
     fn reject_parts(stream: &TcpStream, requests: &mpsc::Sender<String>) {
         let mut reader = BufReader::new(stream);
         let head: Vec<String> = (&mut reader).lines().map_while(Result::ok).take_while(|it| !it.is_empty()).collect();
@@ -99,14 +175,20 @@ mod tests {
         let length = head.iter().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
         let _ = io::copy(&mut io::Read::take(reader, length.unwrap_or_default()), &mut io::sink());
         let _ = requests.send(request.clone());
-        let status = if request.starts_with("PUT") { "403 Forbidden" } else { "200 OK" };
-        let body = "<InitiateMultipartUploadResult><UploadId>7</UploadId></InitiateMultipartUploadResult>";
+        let has_checksum = head.iter().any(|line| line.starts_with("x-amz-checksum-sha256"));
+        let (status, body) = if request.starts_with("PUT") && !has_checksum {
+            ("400 Bad Request", "an x-amz-checksum- header is required")
+        } else if request.contains("partNumber=2") {
+            ("403 Forbidden", "")
+        } else {
+            ("200 OK", "<InitiateMultipartUploadResult><UploadId>7</UploadId></InitiateMultipartUploadResult>")
+        };
         let mut writer = stream;
-        let _ = write!(writer, "HTTP/1.1 {status}\r\nconnection: close\r\n\r\n{body}");
+        let _ = write!(writer, "HTTP/1.1 {status}\r\netag: 1\r\nconnection: close\r\n\r\n{body}");
     }
 
     #[tokio::test]
-    async fn aborts_an_upload_whose_last_parts_fail() {
+    async fn adds_a_required_checksum_and_aborts_uploads_whose_parts_fail() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let config = Config {
             store: "s3://bucket".to_owned(),
@@ -121,10 +203,10 @@ mod tests {
                 std::thread::spawn(move || reject_parts(&stream.unwrap(), &sender));
             }
         });
-        let (objects, _) = config.open_for_uploads().unwrap();
         let content = vec![0; PART_SIZE_MIN as usize + 1];
-        upload(&*objects, &Path::from("file"), &content[..], PART_SIZE_MIN + 1).await.unwrap_err();
+        Uploader::new(config).upload(&Path::from("file"), &content[..], PART_SIZE_MIN + 1).await.unwrap_err();
         let requests: Vec<String> = requests.try_iter().collect();
-        assert!(requests.iter().any(|line| line.starts_with("DELETE /bucket/file?uploadId=7")), "{requests:?}");
+        let methods: Vec<_> = requests.iter().filter_map(|line| line.split(' ').next()).collect();
+        assert_eq!(methods, ["POST", "PUT", "DELETE", "POST", "PUT", "PUT", "DELETE"], "{requests:?}");
     }
 }

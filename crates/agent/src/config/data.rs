@@ -28,7 +28,7 @@ pub struct DataArgs {
 pub enum SnapshotKeys {
     /// From the operator's file. The first key encrypts new snapshots.
     Configured { file: PathBuf, keys: Vec<Plaintext> },
-    /// The agent generates one, because the store is in its data directory and does not outlive that.
+    /// The agent generates one, and saves it in the store, which is in its data directory.
     Generated,
     /// There is none. A store that outlives the node must not depend on a key that only the node has.
     Missing,

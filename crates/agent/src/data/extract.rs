@@ -8,6 +8,7 @@ use crate::writeback::while_flushing;
 use model::protocol::DataState;
 use model::{DataSnapshot, ResticSnapshot, SnapshotFormat};
 use rustix::fs::FallocateFlags;
+use std::collections::BTreeSet;
 use std::fs::{File, FileTimes};
 use std::io::{self, Read as _};
 use std::os::unix::fs::MetadataExt as _;
@@ -16,7 +17,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tokio_util::sync::CancellationToken;
 use walkdir::WalkDir;
 
-/// How often a read starts over because a prune has moved its data.
+/// How often a read starts over because a prune has moved its data, or the store has stalled.
 const ATTEMPTS_MAX: u32 = 4;
 
 /// The size of the holes that are made in a restored file.
@@ -53,20 +54,24 @@ impl Access {
 }
 
 impl Data {
-    async fn access(&self) -> Result<Access, String> {
+    async fn access(&self, key_ids: BTreeSet<&str>) -> Result<Access, String> {
         let version = match self.inner.restic_version.get() {
             Some(version) => Ok(*version),
             None => Version::installed().await.map(|version| *self.inner.restic_version.get_or_init(|| version)),
         };
-        Ok(Access { version, keys: self.decryption_keys().await? })
+        let mut keys = self.decryption_keys().await?;
+        for id in key_ids {
+            if keys.iter().all(|key| key.id() != id) {
+                keys.extend(self.key_in_store(id).await?);
+            }
+        }
+        Ok(Access { version, keys })
     }
 
     /// Fails if this node lacks what it needs to read a snapshot.
     pub(super) async fn require_access(&self, snapshot: &DataSnapshot) -> Result<(), String> {
-        if snapshot.restic().is_none() {
-            return Ok(());
-        }
-        self.access().await?.obstacle(snapshot).map_or(Ok(()), Err)
+        let Some(stored) = snapshot.restic() else { return Ok(()) };
+        self.access([stored.key_id.as_str()].into()).await?.obstacle(snapshot).map_or(Ok(()), Err)
     }
 
     /// Marks the listed snapshots that this node cannot read, so that no restore is sent here.
@@ -74,7 +79,8 @@ impl Data {
         if listed.iter().all(|(snapshot, _)| snapshot.restic().is_none()) {
             return Ok(());
         }
-        let access = self.access().await?;
+        let key_ids = listed.iter().filter_map(|(snapshot, _)| Some(snapshot.restic()?.key_id.as_str())).collect();
+        let access = self.access(key_ids).await?;
         for (snapshot, state) in listed.iter_mut().filter(|(_, state)| *state == DataState::Kept) {
             if let (Some(obstacle), SnapshotFormat::Restic(stored)) = (access.obstacle(snapshot), &mut snapshot.format)
             {
@@ -86,11 +92,11 @@ impl Data {
 
     pub(super) fn restic(&self, version: Version, repository: &Repository, key: Key) -> Restic {
         let (store, cache) = (self.store.planned.config.clone(), self.inner.dirs.restic_cache());
-        Restic { version, store, path: repository.path(), key, cache }
+        Restic { version, store, path: repository.path(), key, cache: Some(cache) }
     }
 
     pub(super) async fn open(&self, repository: &Repository) -> Result<Restic, String> {
-        let (version, key) = self.access().await?.to(repository.key_id())?;
+        let (version, key) = self.access([repository.key_id()].into()).await?.to(repository.key_id())?;
         Ok(self.restic(version, repository, key))
     }
 
@@ -111,13 +117,14 @@ impl Data {
         let mut restic = self.open(&repository).await?;
         // The usual cache would hide damage in the store.
         let name = format!("cache-{}", RUNS.fetch_add(1, Ordering::Relaxed));
-        restic.cache = self.on_disk(move |dirs| dirs.snapshot_staging_path(name)).await?;
+        let cache = self.on_disk(move |dirs| dirs.snapshot_staging_path(name)).await?;
+        restic.cache = Some(cache.clone());
         let read = Box::pin(self.read_repository(&restic, &repository, snapshot, target, watch));
         let result = match target {
             Some(target) => while_flushing(target, read).await,
             None => Ok(read.await),
         };
-        let _ = tokio::fs::remove_dir_all(&restic.cache).await;
+        let _ = tokio::fs::remove_dir_all(cache).await;
         let unwritten = |error| format!("cannot write the restored files to disk: {error}");
         result.map_err(unwritten)??;
         let Some(target) = target.map(Path::to_owned) else { return Ok(()) };
@@ -140,7 +147,7 @@ impl Data {
         target: Option<&Path>,
         watch: Supervision<'_>,
     ) -> Result<(), Error> {
-        for _ in 0..ATTEMPTS_MAX {
+        for attempt in 1..=ATTEMPTS_MAX {
             let index = repository.list("index").await?;
             let Err(error) = restic.read(snapshot, target, watch).await else { return Ok(()) };
             if matches!(error, Error::Cancelled) {
@@ -151,7 +158,8 @@ impl Data {
             }
             // A prune deletes index files before any data. If none is gone, it is not the cause.
             let current = repository.list("index").await?;
-            if index.keys().all(|name| current.contains_key(name)) {
+            let may_pass = matches!(error, Error::Stalled) && attempt < ATTEMPTS_MAX;
+            if !may_pass && index.keys().all(|name| current.contains_key(name)) {
                 if let Error::Damaged(damage) = &error
                     && let Err(error) = repository.mark_damaged(damage).await
                 {

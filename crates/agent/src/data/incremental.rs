@@ -1,15 +1,18 @@
 //! Takes an incremental snapshot of volumes with restic.
 //!
 //! Draft passes store the data while the app runs. The last pass runs while it is paused, reads only the files that
-//! have changed since, and becomes the snapshot. A draft is inconsistent, so no description ever refers to one.
+//! have changed since, and becomes the snapshot. It goes to a [`Staging`] repository, so the pause never waits for the
+//! store. A draft is inconsistent, so no description ever refers to one.
 
 use super::Data;
 use super::changes::{self, Survey};
 use super::repository::{Objects, Repository};
 use super::restic::{BackupRun, Error, Restic, Version};
+use super::snapshots::Selection;
+use super::staging::Staging;
 use crate::volume_copy::{TIMESTAMP_TICK, flush};
 use model::protocol::{DataState, StoreLayout};
-use model::{DataSnapshot, InstanceId, ResticSnapshot, SnapshotFormat, Timestamp};
+use model::{DataSnapshot, InstanceId, PathId, ResticSnapshot, SnapshotFormat, Timestamp};
 use std::ffi::OsString;
 use std::io;
 use std::path::PathBuf;
@@ -60,9 +63,21 @@ pub(super) struct Backup {
     earlier_packs: Objects,
 }
 
+/// The last pass, before it is uploaded.
+pub(super) struct StagedPass {
+    id: String,
+    survey: Survey,
+}
+
 impl Data {
-    /// Prepares an incremental snapshot of the volumes in `dir`, if this node can take one.
-    pub(super) async fn begin_backup(&self, volume: InstanceId, dir: PathBuf) -> Result<Method, String> {
+    /// Prepares an incremental snapshot of the volumes in `dir`, if this node can take one. The volume's latest
+    /// snapshot with one of `names` shows which files are unchanged.
+    pub(super) async fn begin_backup(
+        &self,
+        volume: InstanceId,
+        names: &[PathId],
+        dir: PathBuf,
+    ) -> Result<Method, String> {
         let version = match Version::installed().await {
             Ok(version) => version,
             Err(reason) => return Ok(Method::Archive(reason)),
@@ -85,7 +100,8 @@ impl Data {
             restic.init().await.map_err(|error| error.to_string())?;
             repository.sync().await?;
         }
-        let stored = self.store()?.list(None).await?;
+        // Without a parent, restic reads every file, but still stores only the changes.
+        let stored = self.store()?.select(Selection::Names(names)).await.unwrap_or_default().snapshots;
         let intact = stored.iter().filter(|(_, state)| *state == DataState::Kept).map(|(snapshot, _)| snapshot);
         let earlier = intact.filter(|snapshot| snapshot.restic().is_some_and(|own| own.repository == repository.name));
         let parent = earlier.max_by_key(|snapshot| snapshot.taken).and_then(DataSnapshot::restic);
@@ -107,8 +123,8 @@ impl Data {
 }
 
 impl Backup {
-    /// Stores drafts until another one would not shorten the pause much.
-    pub(super) async fn store_drafts(&mut self) -> Result<(), Error> {
+    /// Stores drafts until another one would not shorten the pause much, and prepares the last pass.
+    pub(super) async fn store_drafts(&mut self) -> Result<Staging, Error> {
         let mut previous = Duration::MAX;
         loop {
             if self.unsettled_since.is_some() {
@@ -118,26 +134,37 @@ impl Backup {
             }
             let started = Instant::now();
             self.unsettled_since = Some(self.flush().await?);
-            self.pass_when_unlocked(false).await?;
+            let draft = self.pass(false).await?;
             let duration = started.elapsed();
             if duration <= SHORT_PASS || duration > previous / 2 {
+                let staging = Box::pin(self.data.stage(&self.restic, &self.repository, &draft)).await?;
                 // This leaves less for the flush in the pause.
-                return self.flush().await.map(drop);
+                return self.flush().await.map(|_| staging);
             }
             previous = duration;
         }
     }
 
-    /// Stores the snapshot while the app is paused. It does not wait for a lock.
-    pub(super) async fn store_paused(&mut self) -> Result<Survey, Error> {
+    /// Writes the last changes to the node's disk while the app is paused.
+    pub(super) async fn store_paused(&self, staging: &Staging) -> Result<StagedPass, Error> {
         let survey = self.survey(self.unsettled_since).await?;
         // After the flush, a write to a mapped page changes the file's times again, which the next snapshot relies on.
         let (data, dir) = (self.data.clone(), self.dir.clone());
         let flushed = tokio::spawn(async move { data.in_volumes(move || flush(&dir)).await });
-        let id = self.pass(true).await?;
-        self.passes.push(id);
+        let run = BackupRun { dir: &self.dir, volumes: &self.volumes, parent: self.parent.as_deref(), is_exact: true };
+        let id = while_disk_has_room(&staging.restic, staging.restic.backup(&run)).await?;
         flushed.await.map_err(|error| error.to_string())??;
-        Ok(survey)
+        Ok(StagedPass { id, survey })
+    }
+
+    /// Uploads the last pass, after the app has resumed.
+    pub(super) async fn upload(&mut self, staging: &Staging, pass: StagedPass) -> Result<Survey, Error> {
+        // The copy gets a new ID, which restic does not report.
+        let before = self.repository.list("snapshots").await?;
+        self.when_unlocked(|| self.restic.copy_from(&staging.dir, &pass.id)).await?;
+        let id = self.stored_id(|id| !before.contains_key(id)).await?;
+        self.passes.push(id);
+        Ok(pass.survey)
     }
 
     /// Stores the snapshot of an app that is not running, and fails if it starts to write meanwhile.
@@ -145,7 +172,7 @@ impl Backup {
         let unsettled_since = self.flush().await?;
         self.survey(Some(unsettled_since)).await?;
         let before = self.survey(None).await?;
-        self.pass_when_unlocked(true).await?;
+        self.pass(true).await?;
         if self.survey(None).await? != before {
             return Err("the volumes changed while they were being read; take the snapshot again".to_owned().into());
         }
@@ -198,61 +225,49 @@ impl Backup {
         store.save_description(snapshot, StoreLayout::Nested).await
     }
 
-    async fn pass_when_unlocked(&mut self, is_exact: bool) -> Result<(), Error> {
-        let started = Instant::now();
-        let id = loop {
-            match self.pass(is_exact).await {
-                Err(Error::Locked(lock)) if started.elapsed() < LOCK_WAIT_MAX => {
-                    tracing::info!(repository = self.repository.name, lock, "waiting for the lock of a repository");
-                    self.restic.remove_stale_locks().await?;
-                    sleep(LOCK_POLL_INTERVAL).await;
-                }
-                result => break result?,
-            }
-        };
+    /// Stores a snapshot directly in the repository, and returns its ID.
+    async fn pass(&mut self, is_exact: bool) -> Result<String, Error> {
+        let short_id = self.when_unlocked(|| self.run_backup(is_exact)).await?;
+        let id = self.stored_id(|id| id.starts_with(&short_id)).await?;
         self.passes.push(id.clone());
         if !is_exact {
             self.repository.discard(&id, now().plus_ms(KEPT_AFTER_CRASH_MS)).await?;
         }
-        self.parent = Some(id);
-        Ok(())
+        self.parent = Some(id.clone());
+        Ok(id)
     }
 
-    /// Runs restic once, and returns the ID of its snapshot.
-    async fn pass(&self, is_exact: bool) -> Result<String, Error> {
+    async fn run_backup(&self, is_exact: bool) -> Result<String, Error> {
         let parent = match &self.parent {
             // It may have been removed since.
             Some(id) if self.repository.has_snapshot(id).await? => Some(id.as_str()),
             _ => None,
         };
-        let run = BackupRun { dir: &self.dir, volumes: &self.volumes, parent, is_exact };
-        let short_id = tokio::select! {
-            biased;
-            error = self.until_store_is_full() => return Err(error.into()),
-            stored = self.restic.backup(&run) => stored?,
-        };
-        let snapshots = self.repository.list("snapshots").await?;
-        match snapshots.keys().filter(|id| id.starts_with(&short_id)).collect::<Vec<_>>()[..] {
-            [id] => Ok(id.clone()),
-            _ => Err(Error::Restic(format!("the store does not list its snapshot {short_id}"))),
+        self.restic.backup(&BackupRun { dir: &self.dir, volumes: &self.volumes, parent, is_exact }).await
+    }
+
+    /// Repeats a write to the repository for as long as a prune has locked it, and once after a stall.
+    async fn when_unlocked<T, F: Future<Output = Result<T, Error>>>(&self, write: impl Fn() -> F) -> Result<T, Error> {
+        let (started, mut has_stalled) = (Instant::now(), false);
+        loop {
+            match while_disk_has_room(&self.restic, Box::pin(write())).await {
+                Err(Error::Locked(lock)) if started.elapsed() < LOCK_WAIT_MAX => {
+                    tracing::info!(repository = self.repository.name, lock, "waiting for the lock of a repository");
+                    self.restic.remove_stale_locks().await?;
+                    sleep(LOCK_POLL_INTERVAL).await;
+                }
+                Err(Error::Stalled) if !has_stalled => has_stalled = true,
+                result => return result,
+            }
         }
     }
 
-    async fn until_store_is_full(&self) -> String {
-        let location = &self.restic.store.store;
-        if store::is_bucket(location) {
-            return std::future::pending().await;
-        }
-        loop {
-            let path = location.clone();
-            // Some network file systems report no size at all.
-            if let Ok(Ok(disk)) = tokio::task::spawn_blocking(move || rustix::fs::statvfs(path)).await
-                && disk.f_bavail.saturating_mul(disk.f_frsize)
-                    < FREE_BYTES_MIN.min(disk.f_blocks.saturating_mul(disk.f_frsize) / 4)
-            {
-                return format!("the disk of snapshot store {location} is nearly full");
-            }
-            sleep(Duration::from_millis(100)).await;
+    /// Returns the ID of the only snapshot in the repository that matches.
+    async fn stored_id(&self, is_new: impl Fn(&str) -> bool) -> Result<String, Error> {
+        let snapshots = self.repository.list("snapshots").await?;
+        match &snapshots.keys().filter(|id| is_new(id)).collect::<Vec<_>>()[..] {
+            [id] => Ok((*id).clone()),
+            ids => Err(Error::Restic(format!("the store lists {} new snapshots instead of one", ids.len()))),
         }
     }
 
@@ -264,6 +279,32 @@ impl Backup {
     async fn flush(&self) -> Result<SystemTime, Error> {
         let dir = self.dir.clone();
         Ok(self.data.in_volumes(move || flush(&dir)).await?)
+    }
+}
+
+/// Interrupts a write to a repository in a directory before the disk is full.
+async fn while_disk_has_room<T>(restic: &Restic, write: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    let location = &restic.store.store;
+    tokio::select! {
+        biased;
+        () = until_full(location), if !store::is_bucket(location) => {
+            Err(format!("the disk of {location} is nearly full").into())
+        }
+        result = write => result,
+    }
+}
+
+async fn until_full(location: &str) {
+    loop {
+        let path = location.to_owned();
+        // Some network file systems report no size at all.
+        if let Ok(Ok(disk)) = tokio::task::spawn_blocking(move || rustix::fs::statvfs(path)).await
+            && disk.f_bavail.saturating_mul(disk.f_frsize)
+                < FREE_BYTES_MIN.min(disk.f_blocks.saturating_mul(disk.f_frsize) / 4)
+        {
+            return;
+        }
+        sleep(Duration::from_millis(100)).await;
     }
 }
 

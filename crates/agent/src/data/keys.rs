@@ -1,8 +1,14 @@
-//! The keys that encrypt volume snapshots. The store never has them.
+//! The keys that encrypt volume snapshots.
+//!
+//! A key that the operator has configured is never in the store. One that the agent generates is, because nobody may have
+//! saved it, and a copy of the store must restore after its node is lost.
 
-use super::Data;
+use super::snapshots::Store;
+use super::{Data, repository};
 use crate::config::SnapshotKeys;
-use model::Plaintext;
+use crate::dirs::Dirs;
+use model::{DataSnapshot, Plaintext, SnapshotFormat};
+use object_store::path::Path;
 use sha2::{Digest as _, Sha256};
 use std::path::PathBuf;
 
@@ -29,8 +35,53 @@ impl Data {
         if configured.is_some() || self.inner.keys != SnapshotKeys::Generated {
             return Ok(configured);
         }
-        let password = self.on_disk(crate::dirs::Dirs::ensure_snapshot_key).await?;
-        Ok(Some(Key { password, file: self.inner.dirs.snapshot_key_path() }))
+        if self.keeps_archives().await? {
+            return Ok(None);
+        }
+        let key =
+            Key { password: self.on_disk(Dirs::ensure_snapshot_key).await?, file: self.inner.dirs.snapshot_key_path() };
+        if self.key_in_store(&key.id()).await?.is_none() {
+            let store = self.store()?;
+            let path = key_path(store, &key.id());
+            store.uploads.put(&path, key.password.expose()).await.map_err(|error| store.failed("write to", &error))?;
+            store.sync(&path).await.map_err(|error| store.failed("write to", &error))?;
+            tracing::warn!(
+                store = store.location,
+                "saved the generated snapshot key in the store, so anyone with a copy of the store can restore it; \
+                 configure a key to keep new snapshots confidential"
+            );
+        }
+        Ok(Some(key))
+    }
+
+    /// Returns a generated key that its node has saved in this store.
+    pub(super) async fn key_in_store(&self, id: &str) -> Result<Option<Key>, String> {
+        let store = self.store()?;
+        let path = key_path(store, id);
+        let password = match store.get(&path).await {
+            Ok(bytes) => Plaintext::new(bytes.trim_ascii()),
+            Err(object_store::Error::NotFound { .. }) => return Ok(None),
+            Err(error) => return Err(store.failed("read a key from", &error)),
+        };
+        Ok(Some(Key { password, file: path.to_string().into() }).filter(|key| key.id() == id))
+    }
+
+    /// Returns whether the node archived volumes before there were incremental snapshots, and has taken none since.
+    /// Its operator may rely on reading the store with `zstd` and `tar`, so only a configured key changes the format.
+    async fn keeps_archives(&self) -> Result<bool, String> {
+        if self.on_disk(Dirs::snapshot_key).await?.is_some() {
+            return Ok(false);
+        }
+        if self.on_disk(|dirs| Ok(dirs.keeps_archives())).await? {
+            return Ok(true);
+        }
+        let is_old_archive =
+            |snapshot: &DataSnapshot| snapshot.format == SnapshotFormat::Compressed && !snapshot.volumes.is_empty();
+        let has_archives = self.store()?.list(None).await?.iter().any(|(snapshot, _)| is_old_archive(snapshot));
+        if has_archives {
+            self.on_disk(Dirs::keep_archives).await?;
+        }
+        Ok(has_archives)
     }
 
     /// Fails if new snapshots need the cluster's key and the agent lacks it. They must not be stored unencrypted instead.
@@ -76,4 +127,8 @@ impl Data {
         all.extend(self.stores().keys.iter().filter_map(|key| key.0.clone()).map(shared));
         all
     }
+}
+
+fn key_path(store: &Store, id: &str) -> Path {
+    store.prefix.clone().join(repository::ROOT).join(format!("{id}.key"))
 }

@@ -6,6 +6,8 @@
 use super::Data;
 use super::incremental::now;
 use super::restic::Error;
+use super::snapshots::CONCURRENT_REQUESTS;
+use futures::future::try_join_all;
 use std::time::Duration;
 
 /// The interval between searches for discarded snapshots, and the shorter one while a repository is locked.
@@ -47,8 +49,8 @@ impl Data {
 
     async fn prune_repository(&self, name: &str, ids: &[String]) -> Result<(), Error> {
         let repository = self.store()?.repository(name)?;
-        for id in ids {
-            repository.forget(id).await?;
+        for batch in ids.chunks(CONCURRENT_REQUESTS) {
+            try_join_all(batch.iter().map(|id| repository.forget(id))).await?;
         }
         if repository.is_damaged().await? || !repository.exists().await? {
             if !repository.list("snapshots").await?.is_empty() {
@@ -63,8 +65,8 @@ impl Data {
             }
             restic.prune().await?;
         }
-        for id in ids {
-            repository.clear_record(id).await?;
+        for batch in ids.chunks(CONCURRENT_REQUESTS) {
+            try_join_all(batch.iter().map(|id| repository.clear_record(id))).await?;
         }
         tracing::info!(repository = name, "freed the space of removed snapshots");
         Ok(())

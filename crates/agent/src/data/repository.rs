@@ -4,8 +4,8 @@
 //! in two steps: a record discards it at once, and any agent that has the key frees its space later. Nothing is ever
 //! deleted for lack of a description.
 
-use super::snapshots::Store;
-use futures::TryStreamExt as _;
+use super::snapshots::{CONCURRENT_REQUESTS, Store};
+use futures::{StreamExt as _, TryStreamExt as _};
 use model::{InstanceId, Timestamp};
 use object_store::ObjectStoreExt as _;
 use object_store::path::Path;
@@ -56,14 +56,17 @@ impl Store {
     /// Returns the IDs of the discarded snapshots that may be deleted by now, by the name of their repository.
     pub(super) async fn discarded(&self, now: Timestamp) -> Result<BTreeMap<String, Vec<String>>, String> {
         let directory = self.prefix.clone().join(ROOT).join(DISCARDED);
-        let records: Vec<_> =
+        let records: Vec<object_store::ObjectMeta> =
             self.objects.list(Some(&directory)).try_collect().await.map_err(|error| self.failed("list", &error))?;
         let mut due: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        for record in records {
+        let reads =
+            futures::stream::iter(records).map(|record| async move { (self.get(&record.location).await, record) });
+        let mut reads = reads.buffered(CONCURRENT_REQUESTS);
+        while let Some((text, record)) = reads.next().await {
             let mut parts = record.location.as_ref().rsplit('/');
             let (Some(id), Some(repository)) = (parts.next(), parts.next()) else { continue };
             // Another agent may have deleted it since.
-            let Ok(text) = self.get(&record.location).await else { continue };
+            let Ok(text) = text else { continue };
             if String::from_utf8_lossy(&text).parse().is_ok_and(|from: Timestamp| from <= now) {
                 due.entry(repository.to_owned()).or_default().push(id.to_owned());
             }
@@ -110,6 +113,17 @@ impl Repository {
         objects.try_collect().await.map_err(|error| self.store.failed("list", &error))
     }
 
+    /// Returns the files that restic needs to open the repository, by their paths in it.
+    pub(super) async fn config_and_keys(&self) -> Result<Vec<(String, bytes::Bytes)>, String> {
+        let mut names: Vec<String> = self.list("keys").await?.into_keys().map(|id| format!("keys/{id}")).collect();
+        names.push("config".to_owned());
+        let reads = names.into_iter().map(|name| async move {
+            let path = name.split('/').fold(self.root(), Path::join);
+            Ok((name, self.store.get(&path).await.map_err(|error| self.store.failed("read from", &error))?))
+        });
+        futures::future::try_join_all(reads).await
+    }
+
     /// Records that a snapshot may be deleted from this time on.
     pub(super) async fn discard(&self, id: &str, from: Timestamp) -> Result<(), String> {
         self.put(&self.record(id), from.to_string()).await
@@ -153,7 +167,7 @@ impl Repository {
     }
 
     async fn put(&self, path: &Path, text: String) -> Result<(), String> {
-        self.store.objects.put(path, text.into()).await.map_err(|error| self.store.failed("write to", &error))?;
+        self.store.uploads.put(path, text.as_bytes()).await.map_err(|error| self.store.failed("write to", &error))?;
         match self.store.sync(path).await {
             // Another agent may have acted on the record already.
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(self.store.failed("write to", &error)),

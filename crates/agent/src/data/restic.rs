@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
 use tokio::process::{ChildStderr, Command};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 /// Interrupts restic when its standard input closes, so that it releases its lock and never outlives the agent.
@@ -20,6 +20,12 @@ const WRAPPER: &str = r#"exec 3<&0; (read -r _ <&3; kill -INT 0) >/dev/null 2>&1
 
 /// How long an interrupted restic may take to exit.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Restic is stopped if it moves fewer bytes and uses fewer CPU ticks than these in this time. Before version 0.17, it
+/// waits forever for a stalled request. Renewing its lock stays below both limits.
+const STALL_TIMEOUT: Duration = Duration::from_mins(2);
+const PROGRESS_BYTES_MIN: u64 = 32 << 10;
+const PROGRESS_TICKS_MIN: u64 = 100;
 
 /// Makes Go collect garbage before restic grows beyond this size, if that is possible.
 const MEMORY_LIMIT: &str = "112MiB";
@@ -95,6 +101,8 @@ pub(super) enum Error {
     Damaged(String),
     #[error("it was cancelled")]
     Cancelled,
+    #[error("the snapshot store has stalled: restic made no progress for {} s", STALL_TIMEOUT.as_secs())]
+    Stalled,
     #[error("restic failed: {0}")]
     Restic(String),
     #[error("{0}")]
@@ -115,7 +123,7 @@ pub(super) struct Restic {
     /// The repository's path in the store.
     pub(super) path: String,
     pub(super) key: Key,
-    pub(super) cache: PathBuf,
+    pub(super) cache: Option<PathBuf>,
 }
 
 /// One run of `restic backup`.
@@ -204,6 +212,28 @@ impl Restic {
         self.run(&mut command, Some(watch)).await?.check()
     }
 
+    /// Reads the directories of a snapshot, which puts them into the cache. Fails immediately if one is missing.
+    pub(super) async fn read_directories(&self, id: &str) -> Result<(), Error> {
+        let watch = Supervision { cancelled: &CancellationToken::new(), bytes_written: &AtomicU64::new(0) };
+        self.run(self.command("ls").args(["--no-lock", "--", id]), Some(watch)).await?.check()
+    }
+
+    /// Copies a snapshot from a local repository with the same key. It reads only the data that this one lacks.
+    pub(super) async fn copy_from(&self, source: &Path, id: &str) -> Result<(), Error> {
+        let mut command = self.command("copy");
+        command.env("RESTIC_FROM_PASSWORD", OsStr::from_bytes(self.key.password.expose()));
+        let watch = Supervision { cancelled: &CancellationToken::new(), bytes_written: &AtomicU64::new(0) };
+        self.run(command.arg("--from-repo").arg(source).args(["--", id]), Some(watch)).await?.check()
+    }
+
+    /// Checks that restic can read and list a repository that has a configuration, but no keys.
+    pub(super) async fn check_connection(&self) -> Result<(), Error> {
+        match self.run(self.command("cat").args(["--no-lock", "config"]), None).await?.check() {
+            Err(Error::Restic(message)) if message.contains("no key found") => Ok(()),
+            result => result,
+        }
+    }
+
     /// Deletes the data that no snapshot refers to.
     pub(super) async fn prune(&self) -> Result<(), Error> {
         self.run(&mut self.command("prune"), None).await?.check()
@@ -224,7 +254,10 @@ impl Restic {
         let cores = std::thread::available_parallelism().map_or(1, usize::from).min(CORES_MAX);
         command.env("GOMAXPROCS", cores.to_string()).env("GOMEMLIMIT", MEMORY_LIMIT);
         command.env("RESTIC_PASSWORD", OsStr::from_bytes(self.key.password.expose()));
-        command.env("RESTIC_CACHE_DIR", &self.cache);
+        match &self.cache {
+            Some(cache) => command.env("RESTIC_CACHE_DIR", cache),
+            None => command.arg("--no-cache"),
+        };
         let variable = |name: &str| std::env::var(name).ok();
         command.env("RESTIC_REPOSITORY", location(&self.store, &self.path, variable));
         if let Some(region) = self.store.region.clone().or_else(|| variable("AWS_REGION")) {
@@ -257,20 +290,20 @@ impl Restic {
                 errors.read(stderr, !store::is_bucket(&self.store.store), watch.is_some()).await;
             }
         };
-        let is_cancelled = tokio::select! {
-            _ = async { tokio::join!(read_output, read_errors) } => false,
-            () = supervise(watch, pid) => true,
+        let interruption = tokio::select! {
+            _ = async { tokio::join!(read_output, read_errors) } => None,
+            () = supervise(watch, pid) => Some(Error::Cancelled),
+            () = until_stalled(|| activity(pid?)), if store::is_bucket(&self.store.store) => Some(Error::Stalled),
         };
-        let is_stopped = is_cancelled || watch.is_some() && errors.damage.is_some();
-        if !is_stopped {
+        let Some(error) = interruption.or_else(|| errors.damage.take().map(Error::Damaged)) else {
             let code = child.wait().await.map_err(failed)?.code();
             return Ok(Exit { code, output, errors });
-        }
+        };
         drop(stdin);
         if timeout(EXIT_TIMEOUT, child.wait()).await.is_err() {
             child.kill().await.map_err(failed)?;
         }
-        Err(errors.damage.filter(|_| !is_cancelled).map_or(Error::Cancelled, Error::Damaged))
+        Err(error)
     }
 }
 
@@ -283,6 +316,29 @@ async fn supervise(watch: Option<Supervision<'_>>, pid: Option<u32>) {
             watch.bytes_written.store(bytes, Ordering::Relaxed);
         }
     }
+}
+
+/// Returns once a process has stopped making progress. `activity` returns its totals of bytes and CPU ticks.
+pub(super) async fn until_stalled(mut activity: impl FnMut() -> Option<(u64, u64)>) {
+    let (mut before, mut since) = ((0, 0), Instant::now());
+    while since.elapsed() < STALL_TIMEOUT {
+        sleep(Duration::from_secs(5)).await;
+        let now = activity();
+        if now.is_none_or(|(bytes, ticks)| {
+            bytes >= before.0 + PROGRESS_BYTES_MIN || ticks >= before.1 + PROGRESS_TICKS_MIN
+        }) {
+            (before, since) = (now.unwrap_or(before), Instant::now());
+        }
+    }
+}
+
+/// Returns the bytes that a process has read and written, also on sockets, and the CPU ticks that it has used.
+fn activity(pid: u32) -> Option<(u64, u64)> {
+    let read = |file| std::fs::read_to_string(format!("/proc/{pid}/{file}")).ok();
+    let (io, stat) = (read("io")?, read("stat")?);
+    let bytes = io.lines().filter_map(|line| line.split_once("char: ")?.1.parse::<u64>().ok());
+    let ticks = stat.rsplit_once(')')?.1.split_whitespace().skip(11).take(2);
+    Some((bytes.sum(), ticks.filter_map(|number| number.parse::<u64>().ok()).sum()))
 }
 
 impl Exit {

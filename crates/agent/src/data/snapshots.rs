@@ -3,20 +3,20 @@
 //! A snapshot is two objects, its data and its description. The description is written last, and the snapshot exists if
 //! the description does. An unreadable one makes the snapshot broken, not missing. A third object holds the result of its
 //! last verification, which therefore outlives the cluster. The data of an incremental snapshot is in a
-//! [`repository`] instead of an object.
+//! [`super::repository`] instead of an object.
+
+mod listing;
+
+pub(super) use listing::{Listing, Selection};
 
 use super::store_access::with_hint;
-use super::{download, incremental, repository};
+use super::{download, incremental};
 use agent_core::dir_name;
-use futures::{StreamExt as _, TryStreamExt as _};
 use model::protocol::{DataState, StoreLayout};
-use model::{
-    AppId, DataSnapshot, PathId, ResticSnapshot, SnapshotName, SnapshotOrigin, Timestamp, Verification, select_snapshot,
-};
+use model::{DataSnapshot, PathId, SnapshotName, Timestamp, Verification, select_snapshot};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::{GetResult, GetResultPayload, ObjectStore, ObjectStoreExt as _};
-use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::io::Read;
 use std::sync::Arc;
@@ -29,8 +29,8 @@ const VERIFICATION: &str = "verification.json";
 
 const LAYOUTS: [StoreLayout; 2] = [StoreLayout::Escaped, StoreLayout::Nested];
 
-/// The number of descriptions that are read concurrently.
-const CONCURRENT_READS: usize = 16;
+/// The number of small requests that one operation sends concurrently.
+pub(super) const CONCURRENT_REQUESTS: usize = 16;
 
 /// The `statfs` types of file systems that store their data on other hosts: NFS, SMB (three types), Ceph, 9P, and FUSE,
 /// which `GlusterFS` and S3 mounts use.
@@ -41,15 +41,12 @@ const NETWORK_FILE_SYSTEMS: [u32; 7] =
 #[derive(Clone, Debug)]
 pub(super) struct Store {
     pub(super) objects: Arc<dyn ObjectStore>,
-    /// The same store, with time limits that suit large uploads.
-    pub(super) uploads: Arc<dyn ObjectStore>,
+    pub(super) uploads: Arc<store::Uploader>,
+    cache: Arc<listing::Cache>,
     pub(super) prefix: Path,
     /// The directory or bucket, as configured.
     pub(super) location: String,
 }
-
-/// The size of each object in bytes.
-type Sizes = BTreeMap<Path, u64>;
 
 /// The place of a snapshot's objects.
 struct Key {
@@ -73,9 +70,9 @@ impl Store {
         if !store::is_bucket(&location) {
             std::fs::create_dir_all(&location).map_err(|it| failed(it.to_string()))?;
         }
-        let (objects, prefix) = config.open().map_err(failed)?;
-        let (uploads, _) = config.open_for_uploads().map_err(failed)?;
-        Ok(Self { objects, uploads, prefix, location })
+        let (objects, prefix) = config.open_for_short_requests().map_err(failed)?;
+        let uploads = Arc::new(store::Uploader::new(config.clone()));
+        Ok(Self { objects, uploads, cache: Arc::default(), prefix, location })
     }
 
     /// Returns whether the store is a directory on this node's own disks.
@@ -142,7 +139,7 @@ impl Store {
     pub(super) async fn save_description(&self, snapshot: &DataSnapshot, layout: StoreLayout) -> Result<(), String> {
         let path = self.path(&Key { name: snapshot.name.clone(), taken: snapshot.taken, layout }, DESCRIPTION);
         let write = async {
-            self.objects.put(&path, serde_json::to_vec_pretty(snapshot)?.into()).await?;
+            self.uploads.put(&path, &serde_json::to_vec_pretty(snapshot)?).await?;
             Ok::<_, Box<dyn Error + Send + Sync>>(self.sync(&path).await?)
         };
         let Err(error) = write.await else { return Ok(()) };
@@ -160,7 +157,7 @@ impl Store {
         let key = Key { name: snapshot.name.clone(), taken: snapshot.taken, layout };
         let data = self.path(&key, DATA);
         let from = tokio::fs::File::open(file).await?;
-        store::upload(&*self.uploads, &data, from, snapshot.kept_bytes).await?;
+        self.uploads.upload(&data, from, snapshot.kept_bytes).await?;
         Ok(self.sync(&data).await?)
     }
 
@@ -175,7 +172,7 @@ impl Store {
                 found => found.map(|_| nested)?,
             };
             let path = self.path(&key, VERIFICATION);
-            self.objects.put(&path, serde_json::to_vec_pretty(result)?.into()).await?;
+            self.uploads.put(&path, &serde_json::to_vec_pretty(result)?).await?;
             Ok::<_, Box<dyn Error + Send + Sync>>(self.sync(&path).await?)
         };
         write.await.map_err(|it| self.failed("write the result to", &*it))
@@ -193,104 +190,13 @@ impl Store {
         Ok(())
     }
 
-    /// Lists all snapshots, or those of one name.
-    pub(super) async fn list(&self, name: Option<&PathId>) -> Result<Vec<(DataSnapshot, DataState)>, String> {
-        if !store::is_bucket(&self.location) {
-            // `object_store` lists a missing directory as empty, but its disk may have been unmounted.
-            drop(tokio::fs::read_dir(&self.location).await.map_err(|it| self.failed("list", &it))?);
-        }
-        let sizes = self.sizes(name).await.map_err(|it| self.failed("list", &it))?;
-        let mut reads = Vec::new();
-        for key in sizes.keys().filter_map(|it| self.described_by(it)) {
-            // The directory of a name also contains those of longer names.
-            if name.is_none_or(|name| *name == key.name) {
-                reads.push(self.inspect(key, &sizes));
-            }
-        }
-        let all: Vec<_> = futures::stream::iter(reads).buffered(CONCURRENT_READS).collect().await;
-        all.into_iter().flatten().collect()
-    }
-
-    /// Lists the objects of all snapshots or of one name, but not the many objects of the repositories.
-    async fn sizes(&self, name: Option<&PathId>) -> object_store::Result<Sizes> {
-        let directories: BTreeSet<Path> = if let Some(name) = name {
-            LAYOUTS.map(|layout| self.directory(name, layout)).into()
-        } else {
-            let all = self.objects.list_with_delimiter(Some(&self.prefix)).await?.common_prefixes;
-            let has_no_descriptions = [Some(repository::ROOT), Some(super::wal::ROOT)];
-            all.into_iter().filter(|directory| !has_no_descriptions.contains(&directory.filename())).collect()
-        };
-        let lists: Vec<_> = directories.iter().map(|directory| self.objects.list(Some(directory))).collect();
-        let objects = futures::stream::iter(lists).flatten_unordered(CONCURRENT_READS);
-        objects.map_ok(|object| (object.location, object.size)).try_collect().await
-    }
-
-    /// Returns why an incremental snapshot cannot be restored, as far as that shows without reading its data.
-    async fn repository_defect(&self, id: &SnapshotName, stored: &ResticSnapshot) -> Result<Option<String>, String> {
-        let repository = match self.repository(&stored.repository) {
-            Ok(repository) => repository,
-            Err(problem) => return Ok(Some(format!("the description of {id} is damaged: {problem}"))),
-        };
-        let is_present = repository.has_snapshot(&stored.id).await? && repository.exists().await?;
-        Ok((!is_present).then(|| format!("the data of {id} is missing from {}", repository.path())))
-    }
-
-    /// Returns a snapshot and its state.
-    async fn inspect(&self, key: Key, sizes: &Sizes) -> Option<Result<(DataSnapshot, DataState), String>> {
-        let id = SnapshotName { name: key.name.clone(), taken: Some(key.taken) };
-        let size = sizes.get(&self.path(&key, DATA)).copied().unwrap_or_default();
-        let description = self.get(&self.path(&key, DESCRIPTION)).await;
-        let problem = match description.map(|it| serde_json::from_slice::<DataSnapshot>(&it)) {
-            Ok(Ok(mut snapshot)) if snapshot.id() == id => {
-                let defect = match snapshot.restic() {
-                    Some(stored) => self.repository_defect(&id, stored).await,
-                    None => Ok(defect(&snapshot, size)),
-                };
-                let state = match defect {
-                    Ok(defect) => defect.map_or(DataState::Kept, DataState::Broken),
-                    Err(error) => return Some(Err(error)),
-                };
-                let path = self.path(&key, VERIFICATION);
-                if sizes.contains_key(&path) {
-                    match self.get(&path).await {
-                        // A damaged result only means that the snapshot is verified again.
-                        Ok(bytes) => snapshot.verification = serde_json::from_slice(&bytes).ok(),
-                        Err(object_store::Error::NotFound { .. }) => {}
-                        // Without its result, retention could remove the last verified backup.
-                        Err(error) => return Some(Err(self.failed("read a verification result from", &error))),
-                    }
-                }
-                return Some(Ok((snapshot, state)));
-            }
-            // It belongs to another store, whose prefix is inside this one.
-            Ok(Ok(other)) if other.name != key.name && key.name.as_str().ends_with(other.name.as_str()) => return None,
-            Ok(Ok(other)) => format!("the description of {id} belongs to {}", other.id()),
-            Ok(Err(error)) => format!("the description of {id} is damaged: {error}"),
-            Err(error) => self.failed(&format!("read the description of {id} from"), &error),
-        };
-        // The app is unknown without the description. By default a snapshot is named after it.
-        let snapshot = DataSnapshot {
-            app: AppId::parse(key.name.as_str()).ok()?,
-            name: key.name,
-            taken: key.taken,
-            volumes: Vec::new(),
-            bytes: 0,
-            kept_bytes: size,
-            origin: SnapshotOrigin::default(),
-            verification: None,
-            verification_attempt: None,
-            format: model::SnapshotFormat::default(),
-        };
-        Some(Ok((snapshot, DataState::Broken(problem))))
-    }
-
     pub(super) async fn get(&self, path: &Path) -> object_store::Result<bytes::Bytes> {
         self.objects.get(path).await?.bytes().await
     }
 
     /// Returns the snapshot that a name refers to. Never falls back to an older one.
     pub(super) async fn find(&self, name: &SnapshotName) -> Result<DataSnapshot, String> {
-        let all = self.list(Some(&name.name)).await?;
+        let all = self.select(Selection::Snapshot(name)).await?.snapshots;
         let stored = all.iter().map(|(snapshot, state)| (snapshot, *state == DataState::Kept));
         let selected = select_snapshot(name, stored).map_err(|it| it.to_string())?.map(|it| it.taken);
         match all.into_iter().find(|(snapshot, _)| Some(snapshot.taken) == selected) {

@@ -3,25 +3,19 @@
 //! An operation uses one store from start to end, even if the cluster settings change meanwhile.
 
 use super::Data;
-use super::snapshots::Store;
+use super::snapshots::{Listing, Selection, Store};
 use super::store_plan::{KnownStores, OwnStore, PlannedStore, StorePlan};
 use crate::dirs::Dirs;
 use futures::future::join_all;
 use model::protocol::{DataResponse, DataState, DeliveredDefaults, DeliveredSecret, DeliveredStore, StoreReport};
-use model::{DataSnapshot, PathId, SnapshotName, select_snapshot};
-use object_store::ObjectStoreExt as _;
+use model::{DataSnapshot, SnapshotName, select_snapshot};
 use std::path::Path;
 use std::sync::{Arc, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// How long a check or an earlier store may take. The server waits ten seconds for the whole response.
+/// How long an earlier store may take for its first response. Servers of earlier releases wait ten seconds in all.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(7);
-
-/// The object that shows that a store is writable.
-const WRITE_CHECK: &str = "_write-check";
-
-type Listing = Vec<(DataSnapshot, DataState)>;
 
 /// A store that is opened on first use.
 #[derive(Debug)]
@@ -100,7 +94,13 @@ impl Data {
     /// Applies the cluster settings to all later operations.
     pub(crate) fn apply_defaults(&self, defaults: &DeliveredDefaults) {
         let mut stores = self.stores();
-        let new = Stores::new(&self.inner.config, &self.inner.dirs, defaults, &stores.known);
+        let mut new = Stores::new(&self.inner.config, &self.inner.dirs, defaults, &stores.known);
+        // The settings arrive with each new connection. An unchanged bucket keeps its cache of descriptions.
+        for store in new.all.iter_mut().filter(|store| store::is_bucket(&store.planned.config.store)) {
+            if let Some(open) = stores.all.iter().find(|open| open.planned == store.planned) {
+                *store = Arc::clone(open);
+            }
+        }
         let has_moved = new.plan.current != stores.plan.current;
         *stores = new;
         let url = stores.plan.current.config.store.clone();
@@ -156,7 +156,7 @@ impl Data {
         F: Future<Output = Result<T, String>>,
     {
         let stores = self.in_each_store();
-        let earlier: Vec<_> = stores[1..].iter().map(|data| data.in_time(request(data.clone()))).collect();
+        let earlier: Vec<_> = stores[1..].iter().map(|data| data.if_responding(request(data.clone()))).collect();
         let (current, earlier) = tokio::join!(request(stores[0].clone()), join_all(earlier));
         let mut gathered = Gathered { found: vec![(stores[0].clone(), current?)], errors: Vec::new() };
         for (data, result) in stores[1..].iter().zip(earlier) {
@@ -168,8 +168,13 @@ impl Data {
         Ok(gathered)
     }
 
-    pub(super) async fn list_stores(&self, name: Option<&PathId>) -> Result<Gathered<Listing>, String> {
-        self.gather(|data| async move { data.store()?.list(name).await }).await
+    pub(super) async fn list_stores(&self, selection: Selection<'_>) -> Result<Gathered<Listing>, String> {
+        self.gather(|data| async move {
+            let mut listing = data.store()?.select(selection).await?;
+            data.mark_inaccessible(&mut listing.snapshots).await?;
+            Ok(listing)
+        })
+        .await
     }
 
     /// Returns a handle for the store that has a snapshot or a moment, or else for the current one.
@@ -179,10 +184,14 @@ impl Data {
             return Ok(only.clone());
         }
         // A restore must work while the current store is down, and has time to wait for a slow one.
-        let listings: Vec<_> =
-            stores.iter().map(|data| async move { data.store()?.list(Some(&name.name)).await }).collect();
+        let listings: Vec<_> = stores
+            .iter()
+            .map(
+                |data| async move { Ok::<_, String>(data.store()?.select(Selection::Snapshot(name)).await?.snapshots) },
+            )
+            .collect();
         let listings = join_all(listings).await;
-        let failure = listings.iter().enumerate().find_map(|(index, listing)| {
+        let mut failure = listings.iter().enumerate().find_map(|(index, listing)| {
             let error = listing.as_ref().err()?;
             Some(if index == 0 { error.clone() } else { stores[index].earlier_store_failed(error) })
         });
@@ -202,14 +211,16 @@ impl Data {
             return Ok(stores[index].clone());
         }
         for data in &stores {
-            if data.has_moment(name).await {
-                return Ok(data.clone());
+            match data.has_moment(name).await {
+                Ok(true) => return Ok(data.clone()),
+                Ok(false) => {}
+                Err(error) => failure = failure.or(Some(error)),
             }
         }
         failure.map_or_else(|| Ok(stores[0].clone()), Err)
     }
 
-    /// Checks the node's stores, or only whether it could write to `candidate`.
+    /// Checks the node's stores, or only whether it could use `candidate`.
     pub(super) async fn check_stores(&self, candidate: Option<&DeliveredStore>) -> DataResponse {
         let mut report = {
             let stores = self.stores();
@@ -225,12 +236,12 @@ impl Data {
             Some(_) if report.is_override => {}
             Some(store) => {
                 let data = self.with_store(LazyStore::new(PlannedStore::current(store, &self.inner.config)));
-                report.write_error = data.in_time(data.check_writable()).await.err();
+                report.write_error = data.check_store().await.err();
             }
             None => {
                 let stores = self.in_each_store();
                 let reads: Vec<_> = stores[1..].iter().map(Self::read_error).collect();
-                let (written, read) = tokio::join!(stores[0].in_time(stores[0].check_writable()), join_all(reads));
+                let (written, read) = tokio::join!(stores[0].check_store(), join_all(reads));
                 report.write_error = written.and(stores[0].require_cluster_key()).err();
                 report.read_errors = read.into_iter().flatten().collect();
             }
@@ -238,24 +249,17 @@ impl Data {
         DataResponse::Stores(Box::new(report))
     }
 
-    async fn check_writable(&self) -> Result<(), String> {
-        let store = self.store()?;
-        let path = store.prefix.clone().join(WRITE_CHECK);
-        store.objects.put(&path, "ekiden".into()).await.map_err(|error| store.failed("write to", &error))?;
-        // Another node may have deleted it, and a bucket may forbid deletes.
-        let _ = store.delete(&path).await;
-        Ok(())
-    }
-
     async fn read_error(&self) -> Option<String> {
-        let error = self.in_time(async { self.store()?.list(None).await }).await.err()?;
+        let error = self.if_responding(async { Ok(()) }).await.err()?;
         Some(self.earlier_store_failed(&error))
     }
 
-    async fn in_time<T>(&self, request: impl Future<Output = Result<T, String>>) -> Result<T, String> {
+    /// Runs `request`, which may take long in a large store, unless the store seems to be gone.
+    async fn if_responding<T>(&self, request: impl Future<Output = Result<T, String>>) -> Result<T, String> {
         let (url, seconds) = (&self.store.planned.config.store, RESPONSE_TIMEOUT.as_secs());
         let silence = |_| Err(format!("snapshot store {url} did not respond within {seconds} s"));
-        timeout(RESPONSE_TIMEOUT, request).await.unwrap_or_else(silence)
+        timeout(RESPONSE_TIMEOUT, self.store()?.probe()).await.unwrap_or_else(silence)?;
+        request.await
     }
 
     fn earlier_store_failed(&self, error: &str) -> String {

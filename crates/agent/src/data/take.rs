@@ -3,21 +3,20 @@
 use super::changes::Survey;
 use super::command::{self, DumpOutput, Tail, WAITING_MAX};
 use super::incremental::{Backup, Method};
+use super::snapshots::CONCURRENT_REQUESTS;
 use super::{Data, compress, pack, restic};
-use crate::docker::Docker;
+use crate::docker::{Docker, PAUSE_MAX};
 use model::protocol::{DataState, FromExec, StoreLayout, TakeSnapshotRequest, ToExec};
 use model::{
     BACKUP_CLOCK_SKEW_MS, DataSnapshot, InstanceId, SnapshotFormat, SnapshotName, Stream, Timestamp, select_snapshot,
 };
 use std::io;
 use std::path::PathBuf;
+use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 
-/// The longest time for which a container is paused.
-const PAUSE_MAX: Duration = Duration::from_secs(30);
-
-/// How often the container is paused at most, if a prune has locked the repository each time.
+/// How often the container is paused at most, if a prune has deleted data that the snapshot needs each time.
 const PAUSES_MAX: u32 = 3;
 
 /// The number of failed attempts that stay in the list.
@@ -57,6 +56,10 @@ impl Data {
             }
             let (id, seconds) = (snapshot.id(), started.elapsed().as_secs_f64());
             tracing::info!(snapshot = %id, app = %snapshot.app, bytes = snapshot.bytes, seconds, "snapshot stored");
+            if snapshot.origin.scheduled {
+                let mut last_backups = data.inner.last_backups.lock().unwrap_or_else(PoisonError::into_inner);
+                last_backups.insert((snapshot.name.clone(), snapshot.origin.volume), snapshot);
+            }
             if let Err(reason) = data.evict(&request).await {
                 tracing::warn!(name = %request.name, reason, "cannot remove old snapshots");
             }
@@ -68,7 +71,10 @@ impl Data {
     /// Returns whether a scheduled backup is stored already. Two leaders may request it, one after the other.
     async fn is_backed_up(&self, request: &TakeSnapshotRequest) -> bool {
         let (Some(due), Ok(store)) = (request.due, self.store()) else { return false };
-        let stored = store.list(Some(&request.name)).await.unwrap_or_default();
+        let Ok(stored) = store.list(Some(&request.name)).await else {
+            let last_backups = self.inner.last_backups.lock().unwrap_or_else(PoisonError::into_inner);
+            return last_backups.values().any(|last| last.name == request.name && is_same_backup(last, request, due));
+        };
         stored.iter().any(|(it, state)| *state == DataState::Kept && is_same_backup(it, request, due))
     }
 
@@ -83,7 +89,8 @@ impl Data {
         }
         let id = request.reservation.or(request.instance).ok_or("the app has no volume and no running instance")?;
         if request.dump.is_none() && request.layout == StoreLayout::Nested {
-            match self.begin_backup(snapshot.origin.volume.unwrap_or(id), self.volumes_dir(request)?).await? {
+            let names = [request.name.clone(), (&request.app).into()];
+            match self.begin_backup(snapshot.origin.volume.unwrap_or(id), &names, self.volumes_dir(request)?).await? {
                 Method::Incremental(mut backup) => {
                     let last_pass = match request.instance {
                         Some(instance) => Box::pin(store_running(&mut backup, docker, instance)).await,
@@ -118,12 +125,20 @@ impl Data {
             return Ok(());
         }
         let store = self.store()?;
-        for taken in evicted(&store.list(Some(&request.name)).await?, request) {
+        let remove = |taken| async move {
             let name = SnapshotName { name: request.name.clone(), taken: Some(taken) };
             if !self.inner.verifications.is_verifying(&name) {
                 store.remove(&request.name, taken).await?;
                 self.inner.prune_requested.notify_one();
             }
+            Ok::<_, String>(())
+        };
+        for batch in evicted(&store.list(Some(&request.name)).await?, request).chunks(CONCURRENT_REQUESTS) {
+            // A removal that is cancelled halfway would leave data without a description.
+            futures::future::join_all(batch.iter().copied().map(remove))
+                .await
+                .into_iter()
+                .collect::<Result<(), _>>()?;
         }
         Ok(())
     }
@@ -163,7 +178,7 @@ impl Data {
             Some(paused) => {
                 // The work checks the deadline itself, but not while it waits for a thread or for a hung disk.
                 let result = tokio::time::timeout(PAUSE_MAX + Duration::from_secs(1), work).await;
-                paused.resume().await;
+                paused.resume().await?;
                 result.unwrap_or_else(|_| Ok(Err(io::ErrorKind::TimedOut.into())))
             }
         };
@@ -214,23 +229,23 @@ impl Data {
 async fn store_running(backup: &mut Backup, docker: &Docker, instance: InstanceId) -> Result<Survey, restic::Error> {
     let mut n_pauses = 0;
     loop {
-        backup.store_drafts().await?;
+        let staging = backup.store_drafts().await?;
         let paused = docker.freeze(instance).await.map_err(|error| error.to_string())?;
         let started = Instant::now();
-        let result = tokio::time::timeout(PAUSE_MAX, backup.store_paused()).await;
-        paused.resume().await;
+        let result = tokio::time::timeout(PAUSE_MAX, backup.store_paused(&staging)).await;
+        paused.resume().await?;
         n_pauses += 1;
         tracing::info!(%instance, ms = started.elapsed().as_millis() as u64, "paused an instance for a snapshot");
-        match result {
-            Ok(Err(restic::Error::Locked(_))) if n_pauses < PAUSES_MAX => {}
-            Ok(result) => return result,
-            Err(_) => {
-                return Err(restic::Error::Other(format!(
-                    "the files that changed during the snapshot cannot be stored within the {} s for which a container \
-                     may be paused; stop the app first, or give it a dump command",
-                    PAUSE_MAX.as_secs()
-                )));
-            }
+        let pass = result.map_err(|_| {
+            format!(
+                "the files that changed during the snapshot cannot be read within the {} s for which a container may \
+                 be paused; stop the app first, or give it a dump command",
+                PAUSE_MAX.as_secs()
+            )
+        })??;
+        match backup.upload(&staging, pass).await {
+            Err(restic::Error::Damaged(_)) if n_pauses < PAUSES_MAX => {}
+            result => return result,
         }
     }
 }

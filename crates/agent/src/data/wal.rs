@@ -11,7 +11,6 @@ mod recovery;
 mod retention;
 mod server;
 
-pub(super) use archive::ROOT;
 pub(super) use recovery::recover_command;
 
 use super::Data;

@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
 const KEY: &str = "snapshot-key";
+const KEEP_ARCHIVES: &str = "keep-archives";
 const CACHE: &str = "restic-cache";
 const STORES: &str = "stores.json";
 
@@ -30,6 +31,15 @@ impl Dirs {
 
     pub(crate) fn save_known_stores(&self, json: &[u8]) -> Result<(), Error> {
         write_synced(&self.known_stores_path(), json)
+    }
+
+    /// Records that the node generates no key. This outlasts the old archives that are the reason.
+    pub(crate) fn keep_archives(&self) -> Result<(), Error> {
+        write_synced(&self.root.join(KEEP_ARCHIVES), b"")
+    }
+
+    pub(crate) fn keeps_archives(&self) -> bool {
+        self.root.join(KEEP_ARCHIVES).exists()
     }
 
     /// Returns the path of the snapshot key that the agent generates.
@@ -63,10 +73,6 @@ impl Dirs {
             let _ = write!(key, "{byte:02x}");
         }
         write_synced(&self.snapshot_key_path(), format!("{key}\n").as_bytes())?;
-        tracing::warn!(
-            file = %self.snapshot_key_path().display(),
-            "generated the key of this node's volume snapshots; a copy of the store is unreadable without it"
-        );
         Ok(Plaintext::new(key.as_bytes()))
     }
 }

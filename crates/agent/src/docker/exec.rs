@@ -56,13 +56,10 @@ impl Docker {
             attach_stderr: Some(true),
             ..CreateExecOptions::default()
         };
-        let start = || async {
-            let exec = self.create_exec_in(instance, &query.container, config.clone()).await?;
-            let options = StartExecOptions { detach: false, tty, output_capacity: None };
-            let started = self.call("exec", READ_DEADLINE, |it| it.start_exec(&exec, Some(options))).await?;
-            Ok((exec, started))
-        };
-        let (exec, started) = self.between_pauses(instance, start).await?;
+        let permit = self.start_permit(instance).await;
+        let exec = self.create_exec_in(instance, &query.container, config).await?;
+        let options = StartExecOptions { detach: false, tty, output_capacity: None };
+        let started = self.start_exec(&exec, Some(options), permit).await?;
         let StartExecResults::Attached { output, mut input } = started else { return Ok(None) };
         if let Some(size) = query.terminal {
             self.resize(&exec, size).await;

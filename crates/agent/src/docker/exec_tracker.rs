@@ -1,6 +1,7 @@
 //! Runs commands such as COMMAND health checks in containers, and ensures that none of their processes are left behind.
 
 use super::check_output::CheckOutput;
+use super::freeze::StartPermit;
 use super::names::member_name;
 use super::{Docker, Error, READ_DEADLINE};
 use crate::processes;
@@ -130,9 +131,10 @@ impl Docker {
             attach_stderr: Some(true),
             ..CreateExecOptions::default()
         };
+        let Some(permit) = self.try_start_permit(instance) else { return ProbeOutcome::Ignored };
         let Ok(exec) = self.create_exec_in(instance, container, config).await else { return ProbeOutcome::Ignored };
         let mut output = CheckOutput::default();
-        let ended = timeout(deadline, self.run_exec(&exec, &mut output)).await;
+        let ended = timeout(deadline, self.run_exec(&exec, permit, &mut output)).await;
         let seen = self.call("exec", READ_DEADLINE, |it| it.inspect_exec(&exec)).await.ok();
         let pid = seen.as_ref().and_then(|it| i32::try_from(it.pid?).ok()).filter(|it| *it > 0);
         let mark = &marked.tag;
@@ -203,8 +205,8 @@ impl Docker {
     }
 
     /// Starts an exec and waits for it to exit, keeping its output.
-    async fn run_exec(&self, exec: &str, kept: &mut CheckOutput) -> Result<(), Error> {
-        if let StartExecResults::Attached { mut output, .. } = self.client()?.start_exec(exec, None).await? {
+    async fn run_exec(&self, exec: &str, permit: StartPermit, kept: &mut CheckOutput) -> Result<(), Error> {
+        if let StartExecResults::Attached { mut output, .. } = self.start_exec(exec, None, permit).await? {
             while let Some(some) = output.next().await {
                 let bytes = some.map(bollard::container::LogOutput::into_bytes).unwrap_or_default();
                 kept.push(&bytes);

@@ -6,7 +6,7 @@ use crate::transport::error::{Error, json};
 use crate::transport::request::Request;
 use crate::transport::response::{ok, path_of};
 use axum::response::{IntoResponse as _, Response};
-use background::agents::{query_store, query_store_responses};
+use background::agents::{list_store, query_store, query_store_responses};
 use cluster::{
     App, AppSpec, Command, Condition, DataSnapshot, Instance, InstanceId, NodeId, SnapshotName, State, Volume,
 };
@@ -24,22 +24,26 @@ const CONCURRENT_QUERIES: usize = 16;
 /// What each node's store contains, or why it could not be listed.
 pub(crate) type Stores = [(NodeId, Result<Vec<(DataSnapshot, DataState)>, String>)];
 
-/// `GET /v3/data?name=`
+/// `GET /v3/data?name=&pending=`
 pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
     let name = request.query.first("name").map(str::parse::<SnapshotName>).transpose();
     let name = name.map_err(|err| Error::Argument(format!("parameter 'name' {err}")))?;
     let mut all: BTreeMap<_, (DataSnapshot, DataState, Vec<String>)> = BTreeMap::new();
     let (mut queried, mut unreachable) = (BTreeSet::new(), Vec::new());
+    let only_pending = request.query.flag("pending", false)?;
+    let names = if only_pending { Some(Vec::new()) } else { name.as_ref().map(|name| vec![name.name.clone()]) };
+    let query = names.clone().map_or(DataQuery::List, DataQuery::ListNamed);
     let listings = stream::iter(api.control.answering()).map(async |node| {
-        let responses = query_store_responses(&api.control, &node, DataQuery::List).await;
+        let responses = query_store_responses(&api.control, &node, query.clone()).await;
         (node, responses)
     });
     let (stores, windows) =
-        futures::join!(listings.buffered(CONCURRENT_QUERIES).collect::<Vec<_>>(), Windows::list(api));
+        futures::join!(listings.buffered(CONCURRENT_QUERIES).collect::<Vec<_>>(), Windows::list_named(api, names));
     for (node, responses) in stores {
         let mut snapshots = Vec::new();
         for response in responses.unwrap_or_else(|reason| vec![DataResponse::Incomplete { reason }]) {
             match response {
+                DataResponse::Snapshot(_, DataState::Kept | DataState::Broken(_)) if only_pending => {}
                 DataResponse::Snapshot(snapshot, state) => snapshots.push((snapshot, state)),
                 DataResponse::Incomplete { reason } => {
                     unreachable.push(v3::UnreachableStore { node: node.to_string(), reason });
@@ -66,9 +70,17 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
         queried.insert(node);
     }
     let state = api.local_state().await?;
+    for (node, reason) in windows.failures() {
+        // Older agents have no windows, and reject the query.
+        let may_have_windows = state.node(node).is_some_and(|node| node.description.follows_defaults());
+        if may_have_windows && unreachable.iter().all(|known| known.node != node.as_str()) {
+            unreachable.push(v3::UnreachableStore { node: node.to_string(), reason: reason.clone() });
+        }
+    }
     // A disconnected node may have the snapshot in its own store, so "there is none" would be a guess.
     let windows = windows.render(&state, name.as_ref().map(|name| &name.name));
-    if all.is_empty() && windows.is_empty() {
+    let has_local_stores = all.values().any(|(snapshot, _, nodes)| snapshot.origin.node_local && nodes.len() == 1);
+    if has_local_stores || all.is_empty() && windows.is_empty() {
         let disconnected = state.nodes().filter(|it| !queried.contains(it.id()));
         let reason = "its agent is not connected";
         unreachable
@@ -225,11 +237,29 @@ pub(crate) async fn check_initial_data(api: &Api, state: &State, apps: &[AppSpec
     let new = apps.iter().filter(|spec| state.live_app(&spec.id).is_none());
     let names = new.filter_map(|spec| spec.policy.settings.data_snapshot.get().cloned());
     let names: Vec<_> = names.filter(|name| name.taken.is_none()).collect();
-    if names.is_empty() {
-        return Ok(());
+    for name in names {
+        select(&name, &list_named(api, &name).await)?;
     }
-    let stores = query_all_agents(api, &DataQuery::List).await;
-    names.iter().try_for_each(|name| select(name, &stores).map(drop))
+    Ok(())
+}
+
+/// Lists the snapshots of one name on all connected nodes.
+///
+/// An incomplete list is an error, because it may lack the newest, unless it has the exact snapshot that `name` means.
+pub(crate) async fn list_named(
+    api: &Api,
+    name: &SnapshotName,
+) -> Vec<(NodeId, Result<Vec<(DataSnapshot, DataState)>, String>)> {
+    let listings = stream::iter(api.control.answering()).map(async |node| {
+        let listing = list_store(&api.control, &node, DataQuery::ListNamed(vec![name.name.clone()])).await;
+        let snapshots = listing.and_then(|listing| {
+            let is_found =
+                listing.snapshots.iter().any(|(snapshot, state)| *state == DataState::Kept && snapshot.id() == *name);
+            listing.incomplete.filter(|_| !is_found).map_or(Ok(listing.snapshots), Err)
+        });
+        (node, snapshots)
+    });
+    listings.buffered(CONCURRENT_QUERIES).collect().await
 }
 
 /// Sends `query` to all connected agents.

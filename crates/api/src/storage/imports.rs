@@ -11,7 +11,7 @@ use cluster::{
     AppId, AppSpec, Command, DataSnapshot, ImportSource, InstanceId, NodeId, PathId, SnapshotName, VolumeChange,
 };
 use http::StatusCode;
-use model::protocol::{DataQuery, DataState};
+use model::protocol::DataState;
 use std::collections::BTreeMap;
 use wire::parse::{self, ImportRequest};
 use wire::v3;
@@ -66,7 +66,7 @@ pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Erro
             windows.map(|windows| windows.validate(&name, at, &spec, &nodes)).transpose()?
         }
         Some(name) => {
-            let stores = data::query_all_agents(api, &DataQuery::List).await;
+            let stores = data::list_named(api, &name).await;
             check_one_instance(&name, &id, &volumes, options.volume, &stores)?;
             Some(validate_snapshot_or_moment(api, name, &spec, &nodes, &stores).await?)
         }
@@ -142,7 +142,7 @@ async fn validate_snapshot_or_moment(
     stores: &Stores,
 ) -> Result<ImportSource, Error> {
     if let (Some(at), None) = (name.taken, data::select(&name, stores)?) {
-        let windows = Windows::list(api).await;
+        let windows = Windows::list_named(api, Some(vec![name.name.clone()])).await;
         if windows.has(&name.name) {
             return windows.validate(&name.name, at, spec, nodes);
         }

@@ -4,12 +4,12 @@ use super::data;
 use crate::context::Api;
 use crate::transport::error::Error;
 use cluster::{App, AppSpec, DataSnapshot, SnapshotName, State};
-use model::protocol::DataQuery;
+use std::collections::btree_map::{BTreeMap, Entry};
 
 /// Replaces each snapshot name with the snapshot that it selects now, so that a backup that finishes while the preview
 /// starts does not give its apps data from different times. An existing copy keeps its snapshot, and is not restarted.
 pub(crate) async fn pin_snapshots(api: &Api, state: &State, copies: &mut [AppSpec]) -> Result<(), Error> {
-    let mut stores = None;
+    let mut stores = BTreeMap::new();
     for copy in copies {
         copy.policy.preview.requested_snapshot.clear();
         let name = copy.policy.settings.data_snapshot.get().filter(|name| name.taken.is_none());
@@ -20,11 +20,12 @@ pub(crate) async fn pin_snapshots(api: &Api, state: &State, copies: &mut [AppSpe
         let pinned = if given_before == Some(&name) {
             pinned_before.cloned()
         } else {
-            if stores.is_none() {
-                stores = Some(data::query_all_agents(api, &DataQuery::List).await);
-            }
+            let listed = match stores.entry(name.name.clone()) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(new) => new.insert(data::list_named(api, &name).await),
+            };
             // The agent reports a snapshot that is still missing when the instance starts.
-            stores.as_ref().map(|it| data::select(&name, it)).transpose()?.flatten().map(DataSnapshot::id)
+            data::select(&name, listed)?.map(DataSnapshot::id)
         };
         if let Some(pinned) = pinned.filter(|it| it.taken.is_some()) {
             copy.policy.preview.requested_snapshot = name.into();

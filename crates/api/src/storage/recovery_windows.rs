@@ -20,9 +20,18 @@ pub(super) struct Windows(BTreeMap<NodeId, Result<Vec<RecoveryWindow>, String>>)
 
 impl Windows {
     pub(super) async fn list(api: &Api) -> Self {
-        let window = |response| if let DataResponse::Window(window) = response { Some(window) } else { None };
-        let responses = query(api, api.control.answering(), &DataQuery::ListWindows).await.into_iter();
-        Self(responses.map(|(node, all)| (node, all.map(|all| all.into_iter().filter_map(window).collect()))).collect())
+        Self::list_named(api, None).await
+    }
+
+    /// Lists at least the windows of these names, or else all.
+    pub(super) async fn list_named(api: &Api, names: Option<Vec<PathId>>) -> Self {
+        let request = match names {
+            Some(names) if names.is_empty() => return Self(BTreeMap::new()),
+            Some(names) => DataQuery::ListNamedWindows(names),
+            None => DataQuery::ListWindows,
+        };
+        let responses = query(api, api.control.answering(), &request).await.into_iter();
+        Self(responses.map(|(node, all)| (node, all.and_then(windows_in))).collect())
     }
 
     /// Lists the windows after these apps have archived their latest commits.
@@ -31,7 +40,12 @@ impl Windows {
         for app in apps {
             query(api, archiving_nodes(&state, &app.as_app()), &DataQuery::FlushWal(app.clone())).await;
         }
-        Ok(Self::list(api).await)
+        Ok(Self::list_named(api, Some(apps.to_vec())).await)
+    }
+
+    /// Returns the nodes that could not list their windows, with the reasons.
+    pub(super) fn failures(&self) -> impl Iterator<Item = (&NodeId, &String)> {
+        self.0.iter().filter_map(|(node, listed)| Some((node, listed.as_ref().err()?)))
     }
 
     /// Returns the nodes that could not list their windows, with the reasons.
@@ -144,6 +158,19 @@ pub(super) async fn continuous_backups(api: &Api, state: &State, path: &PathId) 
         render::continuous_backup(id, &statuses, !archiving_nodes(state, id).is_empty())
     };
     ids.iter().map(report).collect()
+}
+
+/// Returns the windows in an agent's responses. Finding none is an error if a store could not be read.
+fn windows_in(responses: Vec<DataResponse>) -> Result<Vec<RecoveryWindow>, String> {
+    let (mut windows, mut incomplete) = (Vec::new(), None);
+    for response in responses {
+        match response {
+            DataResponse::Window(window) => windows.push(window),
+            DataResponse::Incomplete { reason } => incomplete = Some(reason),
+            _ => {}
+        }
+    }
+    incomplete.filter(|_| windows.is_empty()).map_or(Ok(windows), Err)
 }
 
 /// Returns the nodes on which an app with continuous backups runs.

@@ -1,7 +1,7 @@
 //! The routes for volumes and data snapshots.
 
 use super::{backups, data, imports, moves, recovery, replicas, verifications, volumes};
-use crate::route::operation::{endpoint_spec, required, text};
+use crate::route::operation::{endpoint_spec, flag, required, text};
 use crate::route::{Access, Action, Endpoint, Route};
 use ::cluster::Role;
 use wire::schemas::Schema;
@@ -45,7 +45,10 @@ const DATA_LIST: Action = Action {
     handler: |api, request| Box::pin(data::list(api, request)),
     describe: || {
         endpoint_spec("Lists data snapshots on all nodes, including those in progress")
-            .query(&[text("name", "Only snapshots with this name, such as `/staging-db`.")])
+            .query(&[
+                text("name", "Only snapshots with this name, such as `/staging-db`."),
+                flag("pending", "Only snapshots that are in progress or have failed. The store is not read."),
+            ])
             .responses(200, "The snapshots.", Schema::of::<v3::DataList>())
             .errors(&[422])
     },

@@ -15,7 +15,11 @@ use wire::parse;
 /// `POST /v3/verifications`
 pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Error> {
     let name = parse::verification(&request.object()?)?;
-    let stores = data::query_all_agents(api, &DataQuery::List).await;
+    let mut stores = data::list_named(api, &name).await;
+    if name.taken.is_none() && matches!(find(&name, &stores), Err(Error::NotFound(..))) {
+        // It may be an app whose snapshots have other names.
+        stores = data::query_all_agents(api, &DataQuery::List).await;
+    }
     let snapshot = find(&name, &stores)?;
     let id = snapshot.id();
     let cannot = |reason: &str| format!("cannot verify snapshot {id}: {reason}");

@@ -295,7 +295,7 @@ pub(crate) fn has_elapsed(then: Timestamp, time: Duration, now: Timestamp) -> bo
 /// A remote backup destination.
 struct Bucket {
     objects: Arc<dyn ObjectStore>,
-    uploads: Arc<dyn ObjectStore>,
+    uploads: store::Uploader,
     prefix: object_store::path::Path,
 }
 
@@ -303,13 +303,13 @@ impl Bucket {
     /// Opens `directory` in the bucket.
     fn open(config: &store::Config, directory: &str) -> Result<Self, String> {
         let (objects, prefix) = config.open()?;
-        let (uploads, _) = config.open_for_uploads()?;
+        let uploads = store::Uploader::new(config.clone());
         Ok(Self { objects, uploads, prefix: prefix.join(directory) })
     }
 
     async fn put(&self, name: &str, bytes: &[u8]) -> Result<(), String> {
         let to = self.prefix.clone().join(name);
-        store::upload(&*self.uploads, &to, bytes, bytes.len() as u64).await.map_err(|it| it.to_string())?;
+        self.uploads.upload(&to, bytes, bytes.len() as u64).await.map_err(|it| it.to_string())?;
         tracing::info!(file = %to, "uploaded a backup to the bucket");
         Ok(())
     }

@@ -56,6 +56,12 @@ impl DataBackups {
         self.lock().insert(app, tracked);
     }
 
+    pub(crate) fn postpone(&self, app: &AppId, check_at: Timestamp) {
+        if let Some(tracked) = self.lock().get_mut(app) {
+            tracked.check_at = check_at;
+        }
+    }
+
     /// Has the snapshots with this name listed again soon.
     pub fn invalidate(&self, name: &PathId) {
         if let Some(it) = self.lock().get_mut(&name.as_app()) {

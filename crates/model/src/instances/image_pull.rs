@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 pub const PROTOCOL_REVISION_KEY: &str = "protocol";
 
 /// Counts the compatible additions to the agent protocol. Revision 2 adds [`crate::protocol::ToAgent::Pull`], and
-/// revision 3 the queries that copy and measure volumes. Revision 4 attaches to a job's input.
+/// revision 3 the queries that copy and measure volumes. Revision 4 attaches to a job's input, and lists snapshots by
+/// name.
 pub const PROTOCOL_REVISION: u32 = 4;
 
 /// How long a failure still describes the app after its retry was due. The planner retries at once if it still needs
@@ -102,6 +103,11 @@ impl NodeDescription {
     /// Returns whether its agent applies the cluster settings.
     pub fn follows_defaults(&self) -> bool {
         self.protocol_revision() >= 3
+    }
+
+    /// Returns whether its agent knows [`crate::protocol::AgentQuery::DataWithHeartbeats`], and lists snapshots by name.
+    pub fn lists_snapshots_by_name(&self) -> bool {
+        self.protocol_revision() >= 4
     }
 
     /// Returns whether its agent can forward ports and copy files.

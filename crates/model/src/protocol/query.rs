@@ -39,6 +39,8 @@ pub enum AgentQuery {
     VolumeUsage,
     /// Give a replica its role and read its state. One `Result<String, String>` follows.
     Replica(Box<super::ReplicaQuery>),
+    /// Like [`Self::Data`], with a [`DataResponse::Heartbeat`] every few seconds while the agent waits for its store.
+    DataWithHeartbeats(DataQuery),
 }
 
 /// A request about data snapshots.
@@ -61,6 +63,25 @@ pub enum DataQuery {
     FlushWal(PathId),
     /// Check the node's stores, or else a store that is about to become the cluster's.
     CheckStores(Option<Box<super::DeliveredStore>>),
+    /// List the stored snapshots of these names, and all that are in progress or have failed. Without names, the agent
+    /// does not read its store. An older agent lists everything, so the caller must filter the response.
+    ListNamed(Vec<PathId>),
+    /// List the recovery windows of these names. An older agent lists them all.
+    ListNamedWindows(Vec<PathId>),
+}
+
+impl DataQuery {
+    /// Returns the query in the form that the node's agent knows.
+    pub fn for_agent(self, node: Option<&crate::NodeDescription>) -> AgentQuery {
+        match self {
+            query if node.is_some_and(crate::NodeDescription::lists_snapshots_by_name) => {
+                AgentQuery::DataWithHeartbeats(query)
+            }
+            Self::ListNamed(_) => AgentQuery::Data(Self::List),
+            Self::ListNamedWindows(_) => AgentQuery::Data(Self::ListWindows),
+            query => AgentQuery::Data(query),
+        }
+    }
 }
 
 /// A request to restore a snapshot into a temporary instance without a network, and to check it.
@@ -174,8 +195,12 @@ pub enum DataResponse {
     Archiver(crate::ArchiverStatus),
     /// The result of [`DataQuery::CheckStores`].
     Stores(Box<super::StoreReport>),
-    /// A list lacks what an earlier store holds.
+    /// A list lacks what an earlier store holds, or a description that cannot be read.
     Incomplete { reason: String },
+    /// The agent is still working on the query.
+    Heartbeat,
+    /// The agent is verifying a snapshot, which a response to [`DataQuery::ListNamed`] may not include.
+    Verifying,
     /// End of the response.
     End,
     /// The request failed.

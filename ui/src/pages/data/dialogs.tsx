@@ -41,7 +41,7 @@ function Take({ given }: { given: string }) {
   const isKeepValid = /^[1-9]\d{0,3}$/.test(keep);
   const started = useRef<DataSnapshot>(undefined);
   const follow = async (): Promise<Outcome> => {
-    const it = (await ask<DataList>("GET", "/v3/data")).snapshots.find(({ id }) => id === started.current?.id);
+    const it = (await ask<DataList>("GET", `/v3/data?name=${started.current?.name}`)).snapshots.find(({ id }) => id === started.current?.id);
     return outcomeOf(it?.status ?? "cancelled", it?.reason);
   };
   return (

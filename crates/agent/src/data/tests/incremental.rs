@@ -1,14 +1,16 @@
 //! Incremental snapshots, with the real restic.
 
-use super::stores::{Minio, directory, snapshot};
+use super::stores::{Minio, directory, keep_in, snapshot};
 use crate::blocking_pool::BlockingPool;
 use crate::config::SnapshotKeys;
 use crate::data::Data;
 use crate::data::changes::{Survey, renew_change_time, survey};
+use crate::data::fake_bucket::FakeBucket;
 use crate::data::incremental::{Backup, Method, obstacle};
 use crate::data::restic::{Error, Supervision, Version, location, shows_damage};
+use crate::data::snapshots::Selection;
 use crate::dirs::Dirs;
-use model::protocol::{DataResponse, DataState};
+use model::protocol::{DataResponse, DataState, StoreLayout};
 use model::{ClusterId, DataSnapshot, InstanceId, NodeId, Plaintext};
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, PermissionsExt as _, chown, symlink};
@@ -62,7 +64,7 @@ impl Node {
     }
 
     async fn begin(&self) -> Box<Backup> {
-        match self.data.begin_backup(VOLUME, self.dir.path().join("volumes")).await.unwrap() {
+        match self.data.begin_backup(VOLUME, &[snapshot(0, 0).name], self.dir.path().join("volumes")).await.unwrap() {
             Method::Incremental(backup) => backup,
             Method::Archive(reason) => panic!("{reason}"),
         }
@@ -71,9 +73,10 @@ impl Node {
     /// Takes a snapshot, and runs `meanwhile` just before the pause.
     async fn take(&self, taken: u64, meanwhile: impl FnOnce()) -> DataSnapshot {
         let (mut backup, mut snapshot) = (self.begin().await, snapshot(taken, 0));
-        backup.store_drafts().await.unwrap();
+        let staging = backup.store_drafts().await.unwrap();
         meanwhile();
-        let last_pass = backup.store_paused().await;
+        let pass = backup.store_paused(&staging).await.unwrap();
+        let last_pass = backup.upload(&staging, pass).await;
         backup.finish(last_pass, &mut snapshot).await.unwrap();
         snapshot
     }
@@ -94,7 +97,7 @@ impl Node {
     }
 
     async fn states(&self) -> Vec<DataState> {
-        let listed = self.data.list().await.unwrap().into_iter();
+        let listed = self.data.list(Selection::All).await.unwrap().into_iter();
         listed.filter_map(|it| if let DataResponse::Snapshot(_, state) = it { Some(state) } else { None }).collect()
     }
 
@@ -223,9 +226,10 @@ async fn another_node_may_prune_a_bucket_between_the_passes() {
     let first = source.take_stopped(1).await;
     fs::write(source.file("more"), "second").unwrap();
     let (mut backup, mut second) = (source.begin().await, snapshot(2, 0));
-    backup.store_drafts().await.unwrap();
+    let staging = backup.store_drafts().await.unwrap();
     other.remove(&first).await;
-    let last_pass = backup.store_paused().await;
+    let pass = backup.store_paused(&staging).await.unwrap();
+    let last_pass = backup.upload(&staging, pass).await;
     backup.finish(last_pass, &mut second).await.unwrap();
     assert!(other.data.prune().await.is_empty());
 
@@ -233,6 +237,89 @@ async fn another_node_may_prune_a_bucket_between_the_passes() {
     assert_eq!(["rows", "more"].map(|name| fs::read_to_string(restored.join(name)).unwrap()), ["first", "second"]);
     let repository = other.data.store().unwrap().repository(&second.restic().unwrap().repository).unwrap();
     assert_eq!(repository.list("snapshots").await.unwrap().len(), 1, "the draft is gone");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_pause_sends_no_request_and_a_backup_reads_nothing_of_other_apps() {
+    if !has_restic().await {
+        return;
+    }
+    let bucket = FakeBucket::start();
+    bucket.add_snapshots("/pay/db/other", 100);
+    let node = Node::new(&bucket.config(), keys(&["a"]));
+    fs::write(node.file("early"), random(1 << 20)).unwrap();
+    let (mut backup, mut stored) = (node.begin().await, snapshot(1, 0));
+    let staging = backup.store_drafts().await.unwrap();
+    fs::write(node.file("late"), "late").unwrap();
+    let mut requests = bucket.take_requests();
+
+    let pass = backup.store_paused(&staging).await.unwrap();
+    assert!(bucket.take_requests().is_empty());
+    assert!(size(&staging.dir) < 100 << 10, "only the changes are staged");
+    fs::write(node.file("late"), "after the pause").unwrap();
+    let last_pass = backup.upload(&staging, pass).await;
+    backup.finish(last_pass, &mut stored).await.unwrap();
+
+    let restored = node.restore(&stored).await.unwrap();
+    assert_eq!(fs::read_to_string(restored.join("late")).unwrap(), "late");
+    assert!(fs::read(restored.join("early")).unwrap() == fs::read(node.file("early")).unwrap());
+    requests.extend(bucket.take_requests());
+    assert!(requests.iter().all(|request| !request.key.contains("other")));
+
+    // A node without a cache gets what it needs before the pause.
+    let other = Node::new(&bucket.config(), keys(&["a"]));
+    let (other, stored) = (&other.data, stored.restic().unwrap());
+    let repository = other.store().unwrap().repository(&stored.repository).unwrap();
+    other.stage(&other.open(&repository).await.unwrap(), &repository, &stored.id).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upload_fails_if_a_prune_has_deleted_data_that_it_needs() {
+    if !has_restic().await {
+        return;
+    }
+    let store = tempfile::tempdir().unwrap();
+    let (node, rows) = (Node::new(&directory(store.path()), keys(&["a"])), random(100_000));
+    fs::write(node.file("rows"), &rows).unwrap();
+    let first = node.take_stopped(1).await;
+    fs::write(node.file("rows"), "replaced").unwrap();
+    let mut backup = node.begin().await;
+    let staging = backup.store_drafts().await.unwrap();
+    fs::write(node.file("rows"), &rows).unwrap();
+    let pass = backup.store_paused(&staging).await.unwrap();
+    node.remove(&first).await;
+    let uploaded = backup.upload(&staging, pass).await;
+    assert!(matches!(uploaded, Err(Error::Damaged(_))), "{uploaded:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_of_the_default_store_restores_without_its_node() {
+    if !has_restic().await {
+        return;
+    }
+    let store = tempfile::tempdir().unwrap();
+    let [lost, new] =
+        [SnapshotKeys::Generated, SnapshotKeys::Missing].map(|keys| Node::new(&directory(store.path()), keys));
+    // Release 0.4.0 kept the key only here.
+    fs::write(lost.dir.path().join("snapshot-key"), "generated earlier\n").unwrap();
+    fs::write(lost.file("rows"), "rows").unwrap();
+    let stored = lost.take_stopped(1).await;
+    drop(lost);
+    assert_eq!(new.states().await, [DataState::Kept]);
+    assert_eq!(fs::read_to_string(new.restore(&stored).await.unwrap().join("rows")).unwrap(), "rows");
+}
+
+#[tokio::test]
+async fn a_store_of_archives_keeps_its_format_until_a_key_is_configured() {
+    let store = tempfile::tempdir().unwrap();
+    let [node, configured] =
+        [SnapshotKeys::Generated, keys(&["a"])].map(|keys| Node::new(&directory(store.path()), keys));
+    keep_in(node.data.store().unwrap(), &snapshot(1, 4), b"data", StoreLayout::Escaped).await;
+    assert!(node.data.encryption_key().await.unwrap().is_none());
+    assert!(configured.data.encryption_key().await.unwrap().is_some());
+    node.remove(&snapshot(1, 4)).await;
+    assert!(node.data.encryption_key().await.unwrap().is_none(), "also after the old archives have expired");
+    assert!(files(store.path()).is_empty(), "a configured key is never stored");
 }
 
 #[test]

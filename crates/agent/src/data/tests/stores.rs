@@ -2,7 +2,7 @@
 
 use crate::blocking_pool::BlockingPool;
 use crate::config::SnapshotKeys;
-use crate::data::snapshots::Store;
+use crate::data::snapshots::{Selection, Store};
 use crate::data::take::evicted;
 use crate::data::{Data, compress, download};
 use crate::dirs::Dirs;
@@ -38,7 +38,7 @@ pub(super) fn snapshot(taken: u64, size: usize) -> DataSnapshot {
     }
 }
 
-fn passed() -> Verification {
+pub(super) fn passed() -> Verification {
     let outcome = VerificationOutcome::Passed;
     Verification { started: Timestamp(9), duration_ms: 1, node: NodeId::new("n1"), outcome }
 }
@@ -51,7 +51,7 @@ async fn keep(store: &Store, snapshot: &DataSnapshot, bytes: &[u8]) {
     keep_in(store, snapshot, bytes, StoreLayout::Nested).await;
 }
 
-async fn keep_in(store: &Store, snapshot: &DataSnapshot, bytes: &[u8], layout: StoreLayout) {
+pub(super) async fn keep_in(store: &Store, snapshot: &DataSnapshot, bytes: &[u8], layout: StoreLayout) {
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, bytes).unwrap();
     store.save(snapshot, file.path(), layout).await.unwrap();
@@ -379,7 +379,7 @@ async fn snapshots_stay_listed_and_readable_after_the_cluster_changes_its_store(
         data.apply_defaults(&DeliveredDefaults { store: store.map(shared), earlier_stores, ..Default::default() });
         keep(data.in_current_store().store().unwrap(), &snapshot(taken, 1), &[taken as u8]).await;
     }
-    assert_eq!(data.list().await.unwrap().len(), 3);
+    assert_eq!(data.list(Selection::All).await.unwrap().len(), 3);
     for taken in 1..=3 {
         let holder = data.in_store_of(&snapshot(taken, 1).id()).await.unwrap();
         assert_eq!(read(holder.store().unwrap(), &snapshot(taken, 1)).await, [taken as u8]);
@@ -389,7 +389,7 @@ async fn snapshots_stay_listed_and_readable_after_the_cluster_changes_its_store(
     // An earlier store that is gone is reported, and blocks neither the list nor retention.
     drop(old);
     data.remove(&snapshot(1, 1).id()).await.unwrap();
-    let listed = data.list().await.unwrap();
+    let listed = data.list(Selection::All).await.unwrap();
     assert!(matches!(&listed[..], [DataResponse::Snapshot(..), DataResponse::Incomplete { .. }]), "{listed:?}");
     assert!(data.in_store_of(&"/pay/db".parse().unwrap()).await.unwrap_err().contains("--forget-store"));
 }

@@ -9,26 +9,23 @@
 
 use super::catalog::{Catalog, History, Object, Span};
 use crate::data::download;
-use crate::data::snapshots::Store;
+use crate::data::snapshots::{CONCURRENT_REQUESTS, Store};
 use agent_core::dir_name;
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _, TryStreamExt as _};
-use model::{AppId, ArchiveId, ClusterId, RecoveryWindow, Timestamp};
+use model::{AppId, ArchiveId, ClusterId, PathId, RecoveryWindow, Timestamp};
 use object_store::ObjectStoreExt as _;
 use object_store::path::Path;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::io;
 use std::sync::Arc;
 use tokio::io::AsyncRead;
 
 /// No snapshot can have this name.
-pub(in crate::data) const ROOT: &str = "_wal";
+const ROOT: &str = "_wal";
 const SUMMARIES: &str = "summaries";
-
-/// The number of apps whose summaries are read concurrently.
-const CONCURRENT_READS: usize = 16;
 
 type AnyError = Box<dyn Error + Send + Sync>;
 
@@ -74,7 +71,22 @@ pub(super) async fn all_summaries(store: &Store) -> Result<Vec<Summary>, String>
     let listed = store.objects.list_with_delimiter(Some(&store.prefix.clone().join(ROOT))).await;
     let app_dirs = listed.map_err(|error| store.failed("list", &error))?.common_prefixes;
     let reads = futures::stream::iter(app_dirs).map(|app_dir| read_summaries(store, app_dir));
-    reads.buffered(CONCURRENT_READS).try_concat().await
+    reads.buffered(CONCURRENT_REQUESTS).try_concat().await
+}
+
+/// Returns the summaries of the apps that these names may refer to: each is `APP` or `APP.ARCHIVE`.
+pub(super) async fn named_summaries(store: &Store, names: &[PathId]) -> Result<Vec<Summary>, String> {
+    let mut app_dirs = BTreeSet::new();
+    for name in names {
+        app_dirs.insert(app_dir(store, name.as_str()));
+        app_dirs.extend(name.as_str().rsplit_once('.').map(|(app, _)| app_dir(store, app)));
+    }
+    let reads = futures::stream::iter(app_dirs).map(|app_dir| read_summaries(store, app_dir));
+    reads.buffered(CONCURRENT_REQUESTS).try_concat().await
+}
+
+fn app_dir(store: &Store, app: &str) -> Path {
+    store.prefix.clone().join(ROOT).join(dir_name(app.trim_start_matches('/')))
 }
 
 async fn read_summaries(store: &Store, app_dir: Path) -> Result<Vec<Summary>, String> {
@@ -98,8 +110,7 @@ async fn read_summaries(store: &Store, app_dir: Path) -> Result<Vec<Summary>, St
 
 impl Archive {
     pub(super) fn new(store: &Store, app: &AppId, id: ArchiveId) -> Self {
-        let app_dir = store.prefix.clone().join(ROOT).join(dir_name(app.as_str().trim_start_matches('/')));
-        Self { store: store.clone(), app_dir, id }
+        Self { store: store.clone(), app_dir: app_dir(store, app.as_str()), id }
     }
 
     /// Returns the summaries of all archives of its app.
@@ -150,8 +161,9 @@ impl Archive {
     }
 
     pub(super) async fn remove(&self, keys: &[String]) -> Result<(), String> {
-        for key in keys {
-            self.delete(&self.path(key)).await?;
+        for batch in keys.chunks(CONCURRENT_REQUESTS) {
+            let paths: Vec<Path> = batch.iter().map(|key| self.path(key)).collect();
+            futures::future::try_join_all(paths.iter().map(|path| self.delete(path))).await?;
         }
         Ok(())
     }
@@ -196,7 +208,7 @@ impl Archive {
             // In a directory, `object_store` would give the file its name before its content is on the disk.
             let is_bucket = store::is_bucket(&store.location);
             let staged = if is_bucket { path.clone() } else { Path::parse(format!("{path}.new"))? };
-            store::upload(&*store.uploads, &staged, content, bytes).await?;
+            store.uploads.upload(&staged, content, bytes).await?;
             if !is_bucket {
                 store.sync(&staged).await?;
                 store.objects.rename(&staged, path).await?;

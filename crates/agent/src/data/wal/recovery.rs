@@ -7,7 +7,7 @@ use crate::data::{Data, compress::find_damage};
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use model::protocol::DataResponse;
-use model::{DataSnapshot, NoWindow, RecoveryWindow, SnapshotName, SnapshotOrigin, select_window};
+use model::{DataSnapshot, NoWindow, PathId, RecoveryWindow, SnapshotName, SnapshotOrigin, select_window};
 use std::io::{self, Read};
 use tokio_util::io::{StreamReader, SyncIoBridge};
 
@@ -30,18 +30,25 @@ pub(in crate::data) fn recover_command() -> String {
 }
 
 impl Data {
-    pub(in crate::data) async fn list_windows(&self) -> Result<Vec<DataResponse>, String> {
-        let gathered = self.gather(|data| async move { archive::all_summaries(data.store()?).await }).await?;
+    pub(in crate::data) async fn list_windows(&self, names: Option<&[PathId]>) -> Result<Vec<DataResponse>, String> {
+        let read = |data: Self| async move {
+            match names {
+                Some(names) => archive::named_summaries(data.store()?, names).await,
+                None => archive::all_summaries(data.store()?).await,
+            }
+        };
+        let gathered = self.gather(read).await?;
+        let errors = gathered.errors.into_iter().map(|reason| DataResponse::Incomplete { reason });
         let summaries = gathered.found.iter().flat_map(|(_, summaries)| summaries);
-        Ok(summaries.flat_map(Summary::windows).map(DataResponse::Window).collect())
+        Ok(summaries.flat_map(Summary::windows).map(DataResponse::Window).chain(errors).collect())
     }
 
     /// Returns whether a recovery window in this handle's store contains the time of `name`.
-    pub(in crate::data) async fn has_moment(&self, name: &SnapshotName) -> bool {
-        let (Some(at), Ok(store)) = (name.taken, self.store()) else { return false };
-        let summaries = archive::all_summaries(store).await.unwrap_or_default();
+    pub(in crate::data) async fn has_moment(&self, name: &SnapshotName) -> Result<bool, String> {
+        let Some(at) = name.taken else { return Ok(false) };
+        let summaries = archive::named_summaries(self.store()?, std::slice::from_ref(&name.name)).await?;
         let windows: Vec<RecoveryWindow> = summaries.iter().flat_map(Summary::windows).collect();
-        matches!(select_window(&name.name, at, &windows), Ok(_) | Err(NoWindow::Ambiguous(_)))
+        Ok(matches!(select_window(&name.name, at, &windows), Ok(_) | Err(NoWindow::Ambiguous(_))))
     }
 
     /// Returns the stored snapshot that a name refers to, or else its moment in a WAL archive.
@@ -119,7 +126,7 @@ impl Data {
     async fn find_moment(&self, name: &SnapshotName) -> Result<Option<Moment>, String> {
         let Some(at) = name.taken else { return Ok(None) };
         let store = self.store()?;
-        let summaries = archive::all_summaries(store).await?;
+        let summaries = archive::named_summaries(store, std::slice::from_ref(&name.name)).await?;
         let windows: Vec<RecoveryWindow> = summaries.iter().flat_map(Summary::windows).collect();
         let window = match select_window(&name.name, at, &windows) {
             Ok(window) => window,

@@ -148,10 +148,13 @@ fn retries_a_failed_backup_with_growing_delays() {
 }
 
 #[test]
-fn takes_nothing_while_the_store_cannot_be_listed() {
+fn takes_a_due_backup_although_the_store_cannot_be_listed() {
     let mut world = World::new(hourly(1));
     world.seen.stores.values_mut().for_each(|it| it.error = Some("access denied".to_owned()));
-    assert_eq!(world.step(HOUR), (Status::Failed, false));
+    assert_eq!(world.step(HOUR), (Status::Failed, true));
+    assert!(!world.report(HOUR).is_unprotected, "it may have snapshots");
+    world.take(HOUR, DataState::Making);
+    assert_eq!(world.step(2 * HOUR), (Status::Failed, true), "an outdated listing does not show what is running");
     world.seen.stores.clear();
     assert_eq!(world.step(HOUR), (Status::Unknown, false));
 }

@@ -53,6 +53,18 @@ impl Snapshot {
         let mut failed_polls = 0;
         while it.status == "making" && !self.detach {
             tokio::time::sleep(session.intervals().poll).await;
+            // This request does not read the store, which may be slow. The next one reports any error.
+            let pending = Request::get("/v3/data").with("name", &it.name).with("pending", "true");
+            if let Ok((list, _)) = session.request::<DataList>(pending).await {
+                match list.snapshots.into_iter().find(|pending| pending.id == it.id) {
+                    Some(pending) if pending.status == "making" => continue,
+                    Some(pending) if pending.status == "failed" => {
+                        it = pending;
+                        break;
+                    }
+                    _ => {}
+                }
+            }
             let (list, all) = session.request::<DataList>(Request::get("/v3/data").with("name", &it.name)).await?;
             let Some(index) = list.snapshots.iter().position(|now| now.id == it.id) else {
                 let Some(store) = list.unreachable.iter().find(|store| it.nodes.contains(&store.node)) else {
