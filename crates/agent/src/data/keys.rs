@@ -40,9 +40,9 @@ impl Data {
         }
         let key =
             Key { password: self.on_disk(Dirs::ensure_snapshot_key).await?, file: self.inner.dirs.snapshot_key_path() };
+        let store = self.store()?;
+        let path = key_path(store, &key.id());
         if self.key_in_store(&key.id()).await?.is_none() {
-            let store = self.store()?;
-            let path = key_path(store, &key.id());
             store.uploads.put(&path, key.password.expose()).await.map_err(|error| store.failed("write to", &error))?;
             store.sync(&path).await.map_err(|error| store.failed("write to", &error))?;
             tracing::warn!(
@@ -51,7 +51,8 @@ impl Data {
                  configure a key to keep new snapshots confidential"
             );
         }
-        Ok(Some(key))
+        // The CLI prints this file, which shows that the store has the key.
+        Ok(Some(Key { file: format!("{}/{path}", store.location).into(), ..key }))
     }
 
     /// Returns a generated key that its node has saved in this store.

@@ -28,6 +28,18 @@ async fn a_store_that_cannot_be_listed_is_an_error() {
 }
 
 #[tokio::test]
+async fn a_failed_snapshot_is_reported_without_listing_the_store() {
+    let mut failed = snapshot(TAKEN, "failed");
+    failed["reason"] = json!("the store has stalled");
+    let fake = FakeServer::new()
+        .on("POST /v3/data", 202, snapshot(TAKEN, "making"))
+        .on("GET /v3/data?name=/db&pending=true", 200, json!({ "snapshots": [snapshot(TAKEN, "making")] }))
+        .on("GET /v3/data?name=/db&pending=true", 200, json!({ "snapshots": [failed] }));
+    let output = fake.run("data snapshot db").await;
+    assert!(output.contains("the store has stalled") && output.ends_with("-- exit 3\n"), "{output}");
+}
+
+#[tokio::test]
 async fn removing_a_snapshot_that_does_not_exist_fails() {
     let fake = FakeServer::new().on("GET /v3/data?name=/db", 200, json!({ "snapshots": [snapshot(TAKEN, "kept")] }));
     let output = fake.run("data rm db@2026-12-24T13:06:00.000Z").await;
