@@ -1,8 +1,10 @@
 //! Data snapshots: taking them, importing them into previews, and rejecting broken ones.
 
 use crate::harness::ekiden::{CliOutput, run_cli};
+use crate::harness::process::{run, stdout_of};
 use crate::harness::{Dev, Tool, docker, eventually, have, seconds};
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 
 /// One database that is snapshotted from its volume, and one with dump and restore commands.
 const FILE: &str = r#"
@@ -90,23 +92,28 @@ fn preview_imports_snapshot_and_rejects_broken_one() {
     assert!(refused.err.contains("is for apps in /private"), "{refused:?}");
     has(app, "of-files");
 
-    // A snapshot whose key is missing is never imported.
-    assert!(does(0, &["data", "list", "files"]).out.contains("incremental"));
-    let key_file = dev.scratch.path("data/agent/snapshot-key");
-    let key = fs::read(&key_file).expect("read key");
-    fs::remove_file(&key_file).expect("remove key");
+    // A snapshot whose data is missing is never imported. Only an agent that runs as root uses restic.
+    let store = dev.scratch.path("data/agent/snapshots");
+    let (format, data, problem) = if store.metadata().expect("inspect store").uid() == 0 {
+        ("incremental", store.join("_restic"), "is missing")
+    } else {
+        ("archive", store.join(format!("{}.zst", taken[0][1..].replace('@', "/"))), "is truncated")
+    };
+    assert!(does(0, &["data", "list", "files"]).out.contains(format));
+    let hidden = dev.scratch.path("hidden");
+    fs::rename(&data, &hidden).expect("hide data");
     let refused = does(65, &["data", "reset", app, "--yes"]);
-    assert!(refused.err.contains("lacks the key") && refused.err.contains("nothing was changed"), "{refused:?}");
+    assert!(refused.err.contains(problem) && refused.err.contains("nothing was changed"), "{refused:?}");
     has(app, "of-files");
     let list = does(0, &["data", "list", "files"]).out;
     assert!(list.contains("broken"), "{list}");
     let new = ["preview", "up", "--pr", "8", "--base", "/staging", "--data"];
     does(0, &[&new[..], &[&format!("files={}", taken[0])]].concat());
-    eventually("explain reports the missing key", seconds(10), || {
+    eventually("explain reports the missing data", seconds(10), || {
         let why = does(0, &["explain", "/previews/pr-8/files"]);
-        if why.out.contains("lacks the key") { Ok(()) } else { Err(why.out) }
+        if why.out.contains(problem) { Ok(()) } else { Err(why.out) }
     });
-    fs::write(&key_file, key).expect("write key");
+    fs::rename(&hidden, &data).expect("return data");
     does(0, &["app", "reset-backoff", "/previews/pr-8/files"]);
     cluster.settled("/previews/pr-8/files", 1);
     has("/previews/pr-8/files", "of-files");
@@ -114,4 +121,47 @@ fn preview_imports_snapshot_and_rejects_broken_one() {
     does(0, &["data", "rm", &taken[0]]);
     let left = does(0, &["data", "list"]).out;
     assert!(!left.contains(&taken[0]) && left.contains(&taken[1]), "{left}");
+}
+
+#[test]
+fn neither_starting_commands_nor_a_crash_leave_a_container_paused() {
+    if !have(&[Tool::Docker, Tool::Restic]) {
+        return;
+    }
+    if stdout_of("id", &["-u"]).trim() != "0" {
+        test_skip::skip("only root can kill a command that Docker is starting");
+        return;
+    }
+    docker::image_with_shell();
+    let mut dev = Dev::start(&[]);
+    let cluster = dev.cluster();
+    let succeeds = |args: &[&str]| {
+        let done = run_cli(&cluster, args);
+        assert_eq!(done.code, 0, "{args:?}: {done:?}");
+    };
+    let file = dev.scratch.write("ekiden.yaml", FILE.split("  dumped:").next().expect("the first app"));
+    succeeds(&["deploy", file.to_str().expect("a path"), "--wait"]);
+    let container = docker::containers(dev.id()).remove(0);
+    std::thread::scope(|scope| {
+        let snapshot = scope.spawn(|| succeeds(&["data", "snapshot", "/staging/files"]));
+        while !snapshot.is_finished() {
+            let command = || run("timeout", &["10", "docker", "exec", &container, "true"]);
+            for command in [(); 3].map(|()| scope.spawn(command)) {
+                command.join().expect("run docker");
+            }
+        }
+    });
+
+    let is = |status: &str| {
+        let state = docker::inspect(&container).expect("inspect the container")["State"].take();
+        if state["Status"] == status { Ok(()) } else { Err(state.to_string()) }
+    };
+    is("running").expect("the container has resumed");
+    eventually("a snapshot pauses the container", seconds(120), || {
+        // This is rejected while a snapshot runs, and starts another if the test has missed the pause.
+        run_cli(&cluster, &["data", "snapshot", "/staging/files", "--detach"]);
+        is("paused")
+    });
+    dev.kill_hard();
+    eventually("the container resumes without its agent", seconds(30), || is("running"));
 }
