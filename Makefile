@@ -175,8 +175,11 @@ bench: ## Benchmark against etcd, Docker Swarm, other proxies and a bare client,
 ifneq ($(filter gateway,$(or $(ONLY),gateway)),)
 	scripts/setup build lab dig openssl wrk h2load nginx haproxy traefik postgres
 endif
-# These sections need neither Docker nor an optimized driver.
-ifeq ($(filter-out gateway routing-table,$(or $(ONLY),all)),)
+ifneq ($(filter bucket data,$(or $(ONLY),bucket)),)
+	scripts/setup docker restic
+endif
+# These sections need neither the host's Docker daemon nor an optimized driver.
+ifeq ($(filter-out bucket gateway routing-table,$(or $(ONLY),all)),)
 	scripts/setup build
 	$(if $(BENCH_EKIDEN),,cargo build --release --locked -p ekiden --bin ekiden)
 	cargo build --locked -p tests --bin bench --features bench

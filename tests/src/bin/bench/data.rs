@@ -19,7 +19,7 @@ The volume holds half random bytes and half text, and is in the page cache; the 
 *Import* is the time that the snapshot adds to an app's start, and *copy* is `cp -a` and `sync`.";
 
 /// Timeout for each step.
-const STEP_TIMEOUT: Duration = Duration::from_mins(5);
+pub(crate) const STEP_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Runs this section.
 pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> Result<()> {
@@ -74,7 +74,7 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
 }
 
 /// An app with a persistent volume.
-fn database(mib: usize) -> Value {
+pub(crate) fn database(mib: usize) -> Value {
     json!({
         "instances": 1, "cpus": 0.1, "mem": 32,
         "labels": { "EKIDEN_MIN_LIVE": "0" },
@@ -89,14 +89,14 @@ fn database(mib: usize) -> Value {
 }
 
 /// `ekiden dev` on the private Docker daemon.
-struct Server {
+pub(crate) struct Server {
     address: SocketAddr,
     dir: PathBuf,
     _process: Process,
 }
 
 impl Server {
-    async fn start(scratch: &Scratch) -> Result<Self> {
+    pub(crate) async fn start(scratch: &Scratch) -> Result<Self> {
         let [port] = free_ports()?;
         let address = SocketAddr::from(([127, 0, 0, 1], port));
         let dir = scratch.fresh("data")?;
@@ -115,12 +115,12 @@ impl Server {
         Ok(server)
     }
 
-    async fn request(&self, method: &str, path: &str, body: &Value) -> Result<(u16, Value)> {
+    pub(crate) async fn request(&self, method: &str, path: &str, body: &Value) -> Result<(u16, Value)> {
         let body = if body.is_null() { String::new() } else { body.to_string() };
         http::send_request(self.address, method, path, &body).await
     }
 
-    async fn put(&self, path: &str, body: &Value) -> Result<()> {
+    pub(crate) async fn put(&self, path: &str, body: &Value) -> Result<()> {
         let (status, response) = self.request("PUT", path, body).await?;
         if status >= 300 {
             bail!("PUT {path}: {status}: {response}");
@@ -128,7 +128,7 @@ impl Server {
         Ok(())
     }
 
-    async fn until_running(&self, app: &str) -> Result<()> {
+    pub(crate) async fn until_running(&self, app: &str) -> Result<()> {
         let begun = Instant::now();
         loop {
             let (_, response) = self.request("GET", &format!("/v2/apps/{app}"), &Value::Null).await?;
@@ -143,7 +143,7 @@ impl Server {
     }
 
     /// Returns the directory of the only volume.
-    fn volume(&self) -> Result<PathBuf> {
+    pub(crate) fn volume(&self) -> Result<PathBuf> {
         let first = |dir: PathBuf| {
             let entry = std::fs::read_dir(&dir).with_context(|| dir.display().to_string())?.next();
             Ok::<_, anyhow::Error>(entry.context("no volume")??.path())

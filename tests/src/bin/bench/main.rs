@@ -9,6 +9,7 @@
 
 mod agents;
 mod api;
+mod bucket;
 mod commands;
 mod consolidation;
 mod containers;
@@ -46,7 +47,7 @@ use tokio::signal::unix::{SignalKind, signal};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The sections, in document order. `gateway` must be last, because it replaces the process.
-const SECTIONS: [(&str, &str); 14] = [
+const SECTIONS: [(&str, &str); 15] = [
     ("plan", PLAN_TITLE),
     ("containers", containers::TITLE),
     ("commands", commands::TITLE),
@@ -58,6 +59,7 @@ const SECTIONS: [(&str, &str); 14] = [
     ("routing-table", routing_table::TITLE),
     ("consolidation", consolidation::TITLE),
     ("data", data::TITLE),
+    ("bucket", bucket::TITLE),
     ("logs", logs::TITLE),
     ("secured", secured::TITLE),
     ("gateway", gateway::TITLE),
@@ -189,6 +191,7 @@ async fn run(wanted: &[String], quick: bool, is_isolated: bool) -> Result<()> {
             "routing-table" => routing_table::run(&mut table, &scratch, scale).await?,
             "consolidation" => consolidation::run(&mut table, &scratch, scale).await?,
             "data" => data::run(&mut table, &scratch, scale).await?,
+            "bucket" => bucket::run(&mut table, &scratch, scale).await?,
             "logs" => logs::run(&mut table, &scratch, scale).await?,
             "secured" => secured::run(&mut table, &scratch, scale).await?,
             "gateway" => {
