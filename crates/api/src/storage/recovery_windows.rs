@@ -48,11 +48,6 @@ impl Windows {
         self.0.iter().filter_map(|(node, listed)| Some((node, listed.as_ref().err()?)))
     }
 
-    /// Returns the nodes that could not list their windows, with the reasons.
-    pub(super) fn failures(&self) -> impl Iterator<Item = (&NodeId, &String)> {
-        self.0.iter().filter_map(|(node, listed)| Some((node, listed.as_ref().err()?)))
-    }
-
     /// Returns whether a name has any window.
     pub(super) fn has(&self, name: &PathId) -> bool {
         self.all().any(|(_, window)| window.is_named(name))
