@@ -1,7 +1,7 @@
 //! Queries to agents that both tasks and API handlers send.
 
 use cluster::recovery::BackupSearch;
-use cluster::{DataSnapshot, NodeId};
+use cluster::{DataSnapshot, NodeId, PathId};
 use control::ControlPlane;
 use futures::stream::BoxStream;
 use futures::{StreamExt, stream};
@@ -137,15 +137,32 @@ pub async fn list_store(agents: &impl Agents, node: &NodeId, query: DataQuery) -
     Ok(listing)
 }
 
-/// Searches the stores of these nodes with a listing `query`, and keeps track of what could not be read.
-pub async fn search_backups(agents: &impl Agents, nodes: Vec<NodeId>, query: &DataQuery) -> BackupSearch {
-    let ask = |node: NodeId| async move { (query_store_responses(agents, &node, query.clone()).await, node) };
+/// Searches the stores of these nodes for backups of `apps`, and keeps track of what could not be read.
+pub async fn search_backups(agents: &impl Agents, nodes: Vec<NodeId>, apps: &[PathId]) -> BackupSearch {
+    let ask = |node: NodeId| async move { (list_backups(agents, &node, apps).await, node) };
     let listings: Vec<_> = stream::iter(nodes).map(ask).buffered(QUERY_CONCURRENCY).collect().await;
     let mut search = BackupSearch::default();
     for (responses, node) in listings {
         search.record(&node, responses);
     }
     search
+}
+
+/// Lists the whole store, because a manual snapshot can have any name. If that is slow, the backups under the apps' own
+/// names are enough, provided that each app has one.
+async fn list_backups(agents: &impl Agents, node: &NodeId, apps: &[PathId]) -> Result<Vec<DataResponse>, String> {
+    let named = query_store_responses(agents, node, DataQuery::ListNamed(apps.to_vec())).await?;
+    let has_backup = |app: &PathId| {
+        named.iter().any(|response| {
+            matches!(response, DataResponse::Snapshot(snapshot, DataState::Kept)
+                if snapshot.name == *app && !snapshot.has_failed_verification())
+        })
+    };
+    let all = query_store_responses(agents, node, DataQuery::List);
+    if !apps.iter().all(has_backup) {
+        return all.await;
+    }
+    timeout(QUERY_TIMEOUT, all).await.unwrap_or(Ok(named))
 }
 
 /// Like [`query_store`], for queries that return something other than snapshots.

@@ -3,9 +3,8 @@
 use crate::agents::search_backups;
 use crate::runner::{RunsOn, Task};
 use cluster::recovery::BackupSearch;
-use cluster::{Command, ImportSource, Principal, State, VolumeChange, node_loss};
+use cluster::{Command, ImportSource, PathId, Principal, State, VolumeChange, node_loss};
 use control::{ControlPlane, Freshness};
-use model::protocol::DataQuery;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,11 +20,11 @@ impl NodeLossTask {
         Self { control }
     }
 
-    async fn search(&self, state: &State) -> BackupSearch {
+    async fn search(&self, state: &State, apps: &[PathId]) -> BackupSearch {
         let mut nodes = self.control.queryable_nodes();
         nodes.retain(|id| state.node(id).is_some_and(|node| node.is_schedulable()));
         nodes.truncate(STORES_MAX);
-        search_backups(&self.control, nodes, &DataQuery::List).await
+        search_backups(&self.control, nodes, apps).await
     }
 }
 
@@ -40,7 +39,8 @@ impl Task for NodeLossTask {
         if due.is_empty() {
             return;
         }
-        let search = self.search(&state).await;
+        let apps: Vec<PathId> = due.iter().map(|(app, _)| PathId::from(&app.id)).collect();
+        let search = self.search(&state, &apps).await;
         for (app, volume) in due {
             let Some(snapshot) = node_loss::last_verified(app, volume, &search.usable) else { continue };
             if search.unread(&state, app, &volume.node, Some(snapshot)).is_some() {

@@ -9,7 +9,6 @@ use axum::response::Response;
 use background::agents::search_backups;
 use cluster::recovery::{self, BackupSearch};
 use cluster::{PathId, State};
-use model::protocol::DataQuery;
 use wire::v3;
 
 /// `GET /v3/recovery?app=`
@@ -27,8 +26,11 @@ pub(crate) async fn steps(api: &Api, state: &State, path: &PathId) -> Vec<v3::Re
     if lacking.is_empty() {
         return render::recovery_steps(state, path, &BackupSearch::default());
     }
-    let (mut search, windows) =
-        futures::join!(search_backups(&api.control, api.control.answering(), &DataQuery::List), Windows::list(api));
+    let names: Vec<PathId> = lacking.iter().map(|app| PathId::from(&app.id)).collect();
+    let (mut search, windows) = futures::join!(
+        search_backups(&api.control, api.control.answering(), &names),
+        Windows::list_named(api, Some(names.clone()))
+    );
     search.usable.extend(windows.last_moments(state));
     if lacking.iter().any(|app| app.current.spec.is_postgres()) {
         for (node, reason) in windows.failures() {

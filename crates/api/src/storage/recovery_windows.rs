@@ -19,10 +19,6 @@ const CONCURRENT_QUERIES: usize = 16;
 pub(super) struct Windows(BTreeMap<NodeId, Result<Vec<RecoveryWindow>, String>>);
 
 impl Windows {
-    pub(super) async fn list(api: &Api) -> Self {
-        Self::list_named(api, None).await
-    }
-
     /// Lists at least the windows of these names, or else all.
     pub(super) async fn list_named(api: &Api, names: Option<Vec<PathId>>) -> Self {
         let request = match names {
