@@ -108,17 +108,18 @@ fn deploy(hosts: &Hosts, program: &Path, example: &str, round: u32) {
     }
 }
 
-/// Upgrades one host at a time, the leader last, as `cluster upgrade` does.
+/// Upgrades one host at a time, the leader last, and then the agents, as `cluster upgrade` does.
 fn upgrade(hosts: &Hosts) {
     let version = env!("CARGO_PKG_VERSION");
+    let restart = |n: u64, role: &str| {
+        let pid = hosts.pid(n, role);
+        lab_command(&format!("in {n} kill -TERM {pid}"));
+        Hosts::wait_for_exit(n, &pid);
+    };
     let leader = hosts.leader();
     for n in (1..=N).filter(|n| *n != leader).chain([leader]) {
         install(&hosts.lab, n, &ekiden().display().to_string());
-        for role in ["server", "agent"] {
-            let pid = hosts.pid(n, role);
-            lab_command(&format!("in {n} kill -TERM {pid}"));
-            Hosts::wait_for_exit(n, &pid);
-        }
+        restart(n, "server");
         // The old gateway does not exit while the apps keep their connections to Redis.
         hosts.start_gateway(n);
         eventually("the new gateway takes over", seconds(60), || {
@@ -130,11 +131,14 @@ fn upgrade(hosts: &Hosts) {
                 && list(&found["members"])
                     .all(|server| server["status"] == "leading" || server["status"] == "following")
         });
+        wait_until(hosts, "/v3/gateways", |found| list(&found["gateways"]).all(|gateway| gateway["connected"] == true));
+        print_measurement(&format!("after host {n}"), version_findings(hosts));
+    }
+    for n in 1..=N {
+        restart(n, "agent");
         wait_until(hosts, &format!("/v3/nodes/machine-{n}"), |node| {
             node["versions"]["agent"] == version && node["status"] == "ready"
         });
-        wait_until(hosts, "/v3/gateways", |found| list(&found["gateways"]).all(|gateway| gateway["connected"] == true));
-        print_measurement(&format!("after host {n}"), version_findings(hosts));
     }
     wait_until(hosts, "/v3/members", |found| found["formatVersion"] == FORMAT_VERSION);
     assert!(version_findings(hosts).contains(&format!("all on {version}")));
