@@ -36,6 +36,7 @@ impl State {
             for (_, route) in routes.iter_mut().filter(|(_, route)| !route.is_redirect()) {
                 let models = counterparts(route, &base, &own);
                 protect(route, &models, preview);
+                keep_private(route, &models);
             }
         }
     }
@@ -119,6 +120,16 @@ fn protect(route: &mut Route, models: &[&Route], preview: &PathId) {
         }
     }
     route.set_options(options);
+}
+
+/// Turns `sharedCache` off if one of the `models` keeps its responses out of shared caches.
+fn keep_private(route: &mut Route, models: &[&Route]) {
+    let is_shared = |route: &Route| route.options().is_some_and(|options| options.shared_cache);
+    if is_shared(route) && models.iter().any(|model| has_guards(model) && !is_shared(model)) {
+        let mut options = route.options().cloned().unwrap_or_default();
+        options.shared_cache = false;
+        route.set_options(options);
+    }
 }
 
 /// Returns whether `route` admits only requests that `model` admits.

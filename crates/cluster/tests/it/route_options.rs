@@ -273,3 +273,16 @@ fn port_that_the_authentication_app_does_not_declare_is_reported() {
     put(&mut cluster, auth).unwrap();
     assert!(problem(&mut cluster, "9").unwrap().contains("declares no port"));
 }
+
+#[test]
+fn preview_uses_a_shared_cache_only_while_its_base_does() {
+    let (mut cluster, allow) = (cluster(), ("0_ALLOW", "192.0.2.7"));
+    let is_shared = |cluster: &Cluster| {
+        cluster.state.effective_routes(cluster.app("/pr-1/web"))[0].1.options().unwrap().shared_cache
+    };
+    put(&mut cluster, routed(WEB, &[HOST, allow, ("0_SHARED_CACHE", "true")])).unwrap();
+    preview(&mut cluster);
+    assert!(is_shared(&cluster));
+    put(&mut cluster, routed(WEB, &[HOST, allow])).unwrap();
+    assert!(!is_shared(&cluster));
+}
