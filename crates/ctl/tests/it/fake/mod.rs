@@ -171,7 +171,7 @@ impl Script {
             }
             let route = request.split('?').next().and_then(|path| path.strip_prefix("GET /v3/")).unwrap_or_default();
             if route == "volumes" {
-                return (200, String::new(), serde_json::json!(wire::v3::VolumeList::default()).to_string());
+                return (200, String::new(), serde_json::json!(::wire::v3::VolumeList::default()).to_string());
             }
             let optional = "apps backups certificates environments gateways images members policies routes settings";
             if optional.split(' ').any(|name| name == route) {
