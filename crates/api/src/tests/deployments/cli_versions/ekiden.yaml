@@ -1,4 +1,5 @@
-# Each JSON file here has the definitions that one release's CLI sends for this file.
+# 0.4.0.json is the output of that release's `convert --to marathon` for this file. 0.3.0.json is the same with the
+# service templates of 0.3.0, and without the variables for the parts of URLs, which that release does not send.
 project: shop
 apps:
   web:
