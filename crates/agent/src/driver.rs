@@ -1,5 +1,7 @@
 //! The agent's event loop: feeds events to the pure [`Agent`] state machine and performs its outputs.
 
+mod restart;
+
 use crate::blocking_pool::{BlockingPool, WorkerFailed};
 use crate::clock::Clock;
 use crate::consul::SyncRequest;
@@ -179,7 +181,7 @@ impl Driver {
             tracing::warn!("the disk is unresponsive; the latest assignments may not be saved");
         }
         if announces_restart && self.agent.cluster().is_some() {
-            crate::restart::announce(self.outbox.take(), &mut self.inbox).await;
+            restart::announce(self.outbox.take(), &mut self.inbox).await;
         }
     }
 

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | [`config`], `state` | Configuration, and the data directory |
 //! | `driver` | The event loop, which performs each [`agent_core::Output`] |
-//! | `connection`, `known_servers`, `renewal`, `restart` | The control plane connection, server addresses, certificate renewal and restart announcements |
+//! | `connection`, `known_servers`, `renewal` | The control plane connection, server addresses and certificate renewal |
 //! | `query_handler`, `exec`, `tunnel` | Queries from servers, exec sessions, forwarded ports and file copies |
 //! | `docker`, [`inventory`] | The Docker client, and listing the containers of all agents |
 //! | `disk`, `image_gc` | Docker's disk usage, and removal of unused images |
@@ -49,7 +49,6 @@ mod programs;
 mod query_handler;
 mod renewal;
 mod replica;
-mod restart;
 mod state;
 mod stats;
 #[cfg(test)]

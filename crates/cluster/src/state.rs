@@ -3,6 +3,7 @@
 pub(crate) mod access;
 mod awaited_ports;
 pub mod canaries;
+pub(crate) mod canary_counts;
 pub mod capacity;
 pub mod certificates;
 pub mod directories;

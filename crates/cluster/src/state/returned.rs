@@ -1,8 +1,7 @@
 //! Decides whether an app needs an instance that was given up on a lost node, now that the node is back.
 
-use super::State;
 use super::format_version::REINSTATEMENTS;
-use crate::scheduling::rollout::canary;
+use super::{State, canary_counts};
 use model::{App, AppId, Goal, Instance, StopReason, Volume};
 use std::sync::Arc;
 
@@ -51,10 +50,10 @@ impl State {
     /// agents and gateways learn of a change only through an entry.
     pub(crate) fn is_needed(&self, app: &App, instance: &Instance) -> bool {
         let Some(target) = app.target_version().filter(|_| !app.removing && !app.is_asleep()) else { return false };
-        let (canary, is_new) = (canary::of(self, app), app.is_current(instance));
+        let (canary, is_new) = (canary_counts::of(self, app), app.is_current(instance));
         let needed = match canary {
-            Some(canary) if is_new => canary::wanted_new(app, canary),
-            Some(canary) => canary::wanted_old(app, canary),
+            Some(canary) if is_new => canary_counts::wanted_new(app, canary),
+            Some(canary) => canary_counts::wanted_old(app, canary),
             None if app.is_rolling_out() && !is_new => app.limits(target).0,
             // A deployment that was paused meanwhile keeps a count without this instance.
             None => app.desired_count().max(app.instance_count_of(target)),

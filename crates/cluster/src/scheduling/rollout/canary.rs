@@ -3,6 +3,8 @@
 //! The two versions are kept like two apps: the old one at its full size, and the new one at the size of the current
 //! step. The limits of a rolling update apply only after the last step.
 
+pub(crate) use crate::state::canary_counts::{of, wanted_new, wanted_old};
+
 use super::{Decision, HealthGate, InstanceSets, KindSubset, classify, count_instances, in_stop_order};
 use crate::scheduling::launch_hold::LaunchHold;
 use crate::state::State;
@@ -79,22 +81,6 @@ impl Pool {
         }
         stops
     }
-}
-
-/// Returns the canary that decides an app's counts. While its deployment is paused, it does not.
-pub(crate) fn of<'a>(state: &'a State, app: &App) -> Option<&'a Canary> {
-    state.running_canary(app).filter(|_| app.is_rolling_out())
-}
-
-/// Returns the number of new instances that the current step needs.
-pub(crate) fn wanted_new(app: &App, canary: &Canary) -> u32 {
-    canary.step_instances(app.desired_count())
-}
-
-/// Returns the full size of the old version. A count in the new definition applies only to the new version.
-pub(crate) fn wanted_old(app: &App, canary: &Canary) -> u32 {
-    let baseline = app.versions.get(&canary.baseline).filter(|_| !canary.is_scaled && app.autoscale().is_none());
-    baseline.map_or_else(|| app.desired_count(), |it| app.instance_count_of(it).max(1))
 }
 
 /// Returns the app as placement must see it to replace an old instance.

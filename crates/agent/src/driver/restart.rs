@@ -1,6 +1,6 @@
 //! Tells the leader that the agent stops while its containers keep running, so that the node is not marked lost.
 
-use crate::driver::Event;
+use super::Event;
 use agent_core::Input;
 use model::NodeCondition;
 use model::protocol::FromAgent;
@@ -19,7 +19,7 @@ const DELIVERY_TIME: Duration = Duration::from_millis(200);
 const SYSTEMD_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Announces a restart, unless the host is shutting down and takes the containers with it.
-pub(crate) async fn announce(outbox: Option<UnboundedSender<FromAgent>>, events: &mut UnboundedReceiver<Event>) {
+pub(super) async fn announce(outbox: Option<UnboundedSender<FromAgent>>, events: &mut UnboundedReceiver<Event>) {
     if is_host_stopping().await {
         tracing::info!("the host is shutting down, so the leader will not wait for this agent");
     } else if timeout(LEADER_TIMEOUT, deliver(outbox, events)).await.is_err() {
