@@ -9,8 +9,8 @@ use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Fields that are computed from the time of the request, or that only a running gateway reports.
-const VOLATILE: &[&str] = &["expiresAt", "lastUpdated", "traffic", "until"];
+/// Fields that are computed from the time of the request, or that only a running gateway or agent reports.
+const VOLATILE: &[&str] = &["expiresAt", "lastUpdated", "traffic", "until", "usedBytes"];
 
 /// An unpacked copy of one release's data.
 struct Release {
@@ -61,7 +61,8 @@ impl Release {
         let (config, docker) = (self.path("agent.toml"), self.path("no-docker.sock"));
         let node = format!("name = '{name}'\naddress = '127.0.0.1'\nattributes = {{ rack = 'r1', upgraded = 'yes' }}");
         let text = format!("data_dir = '{data_dir}'\nservers = ['{}']\ndocker.host = '{docker}'\n{node}", self.rpc);
-        fs::write(&config, text).unwrap();
+        // With more than the recorded resources, an instance that was waiting for room would start.
+        fs::write(&config, text + "\nresources = { cpus = 4.0, mem = 4096, disk = 4096 }").unwrap();
         Daemon::start(&["agent", "--config", &config], &self.dir.path().join("agent.log"))
     }
 
@@ -101,7 +102,8 @@ fn compare(path: &str, expected: &Value, actual: &Value, lost: &mut Vec<String>)
                 compare(&format!("{path}[{n}]"), expected, actual, lost);
             }
         }
-        _ if expected == actual => {}
+        // No gateway is running, which is a problem for every route.
+        _ if expected == actual || path == "/v3/routes.problems" => {}
         _ => lost.push(format!("{path}: was {expected}, is {actual}")),
     }
 }

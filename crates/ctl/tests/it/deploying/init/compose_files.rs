@@ -133,8 +133,14 @@ async fn passwords_become_secrets_or_are_announced() {
     assert_has(&seen, "services.web.labels.auth: the value of `DB_PASSWORD` from .env is copied");
     assert_has(&seen, "  ekiden secret import --from compose.yaml --secret PIN\n");
     assert!(!apps["web"]["env"].to_string().contains("hush") && !seen.contains("hush"), "{apps}{seen}");
-    let expected = ["/shop/app-key=hush3", "/shop/mysql-pwd=hush4", "/shop/pgpassword=hush2", "/shop/pin=hush5"];
-    project.check_secrets("--plain LEVEL", &expected).await;
+    let expected = [
+        "/shop/app-key=hush3",
+        "/shop/level=info",
+        "/shop/mysql-pwd=hush4",
+        "/shop/pgpassword=hush2",
+        "/shop/pin=hush5",
+    ];
+    project.check_secrets("--secret PIN", &expected).await;
 }
 
 #[tokio::test]
