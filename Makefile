@@ -1,7 +1,7 @@
 # Development commands. Each target installs its prerequisites first.
 
 .DEFAULT_GOAL := help
-.PHONY: help demo clean-demo tools build test test-all three-hosts chaos disaster replicas replica-bench images image-bench init-test failover node-loss gateway services engine earlier upgrade lint client-check fmt release deb deb-test ssh-setup bench sim fuzz ui screenshots
+.PHONY: help demo clean-demo tools build test test-all three-hosts chaos disaster replicas replica-bench images image-bench init-test failover node-loss gateway services engine earlier upgrade lint rustdoc client-check fmt release deb deb-test ssh-setup bench sim fuzz ui screenshots
 
 # The directory into which scripts/setup installs test tools.
 TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ekiden/bin
@@ -9,7 +9,7 @@ export PATH := $(TOOLS):$(PATH):/usr/sbin
 # Cuts the build time of tests to a third. An existing RUSTC_WRAPPER takes precedence.
 export RUSTC_WRAPPER ?= $(CURDIR)/scripts/rustc
 # The setup groups that the tests need. With CI=true, a skipped test is a failure; see scripts/skip.
-TESTED_WITH := build package docker consul prometheus python schemathesis dig curl jq openssl busybox chromium node openid registry rsyslog faketime pebble knot age wrk compose minio restic rsync nextest
+TESTED_WITH := build package docker consul prometheus python schemathesis dig curl jq openssl busybox chromium node openid registry rsyslog faketime pebble knot age wrk compose minio restic rsync locales nextest
 THREE_HOSTS_TESTED_WITH := build lab docker rclone rsync psql
 GATEWAY_TESTED_WITH := build lab docker curl openssl pebble wrk h2load traefik grpcurl autobahn echo
 # Builds the binary and every test. All test targets use this one build, because other options would select other features.
@@ -135,9 +135,13 @@ screenshots: ## Regenerate the README's screenshots; run make demo first
 	scripts/ui
 	node ui/tests/screenshots.mjs http://127.0.0.1:8080 docs/images projects-light waiting-dark
 
-lint: ## Check formatting, lints, docs, licences and dependency rules
+lint: ## Check formatting, lints, licences and dependency rules
 	scripts/setup build deny
 	scripts/lint
+
+rustdoc: ## Check the links and markup of doc comments
+	scripts/setup build
+	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --locked --quiet
 
 client-check: ## Check that the CLI compiles for macOS and Windows
 	scripts/setup build
