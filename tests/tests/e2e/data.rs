@@ -114,7 +114,9 @@ fn preview_imports_snapshot_and_rejects_broken_one() {
         if why.out.contains(problem) { Ok(()) } else { Err(why.out) }
     });
     fs::rename(&hidden, &data).expect("return data");
-    does(0, &["app", "reset-backoff", "/previews/pr-8/files"]);
+    // The app is not in the queue if its next attempt has already begun.
+    let reset = run_cli(&cluster, &["app", "reset-backoff", "/previews/pr-8/files"]);
+    assert!(reset.code == 0 || reset.err.contains("not found in tasks queue"), "{reset:?}");
     cluster.settled("/previews/pr-8/files", 1);
     has("/previews/pr-8/files", "of-files");
 
