@@ -5,7 +5,7 @@ use cluster::{AppSpec, Applied, Command, Entry, Rejected, State};
 /// Deploys a database as if its user had allowed another sort order.
 pub(super) fn ignore_sort_order(state: &mut State, entry: Entry) -> Result<Applied, Rejected> {
     apply_changed(state, entry, |spec| {
-        drop(spec.run.env.insert("ON_SORT_ORDER_CHANGE".to_owned(), "accept".to_owned()))
+        spec.run.env.insert("ON_SORT_ORDER_CHANGE".to_owned(), "accept".to_owned());
     })
 }
 
