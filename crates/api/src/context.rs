@@ -2,6 +2,7 @@
 
 use crate::images::ImageResolver;
 use crate::login::{OidcConfig, Provider};
+use crate::preview_jobs;
 use crate::route_auth;
 use crate::scoped::Scoped;
 use crate::shared::audit::Audit;
@@ -226,7 +227,7 @@ impl Api {
     /// the last holder pays for freeing it.
     pub(crate) async fn submit(&self, request: &Request, mut command: Command) -> Result<Applied, SubmitError> {
         route_auth::check_command(&self.control, self.config.login.is_some(), &command).await?;
-        crate::delivery::preview_data::check_jobs(self, &command).await?;
+        preview_jobs::check_command(&self.control, &command).await?;
         self.images.look_up_in(&self.control, &mut command, &request.unpinned).await;
         self.control.submit(request.principal(), command).await
     }

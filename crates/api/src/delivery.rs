@@ -2,6 +2,6 @@
 
 pub(crate) mod environments;
 pub(crate) mod perf;
-pub(crate) mod preview_data;
+mod preview_data;
 pub(crate) mod releases;
 pub(crate) mod routes;

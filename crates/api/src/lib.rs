@@ -27,6 +27,7 @@
 //! | [`transport`] | Requests, responses, errors, forwarding to the leader and the web UI's files |
 //! | `context`, `scoped` | The handlers' state ([`Api`]), and the control plane restricted to a token's scope |
 //! | [`shared`] | Caches, metrics, the audit log and other long-lived services |
+//! | `preview_jobs` | Checks the jobs of previews against secrets' values |
 //! | `route_auth` | Checks the authentication of routes against secrets' values and the server's configuration |
 //! | [`login`], `images` | The OIDC client, and resolving image tags to digests |
 
@@ -43,6 +44,7 @@ mod ingress;
 pub mod login;
 mod nodes;
 mod observability;
+mod preview_jobs;
 pub mod route;
 mod route_auth;
 pub mod router;
