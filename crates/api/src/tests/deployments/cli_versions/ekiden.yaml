@@ -1,5 +1,4 @@
-# 0.4.0.json is the output of that release's `convert --to marathon` for this file. 0.3.0.json is the same with the
-# service templates of 0.3.0, and without the variables for the parts of URLs, which that release does not send.
+# 0.3.0.json and 0.4.0.json are the output of those releases' `convert --to marathon` for this file.
 project: shop
 apps:
   web:
