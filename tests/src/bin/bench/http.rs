@@ -157,5 +157,6 @@ pub(crate) async fn send_request(
         let response = connection.exchange(&request).await?;
         Ok((response.status, serde_json::from_slice(response.body).unwrap_or(Value::Null)))
     };
-    tokio::time::timeout(Duration::from_secs(20), exchange).await.with_context(|| format!("{method} {path}"))?
+    // The CLI waits as long.
+    tokio::time::timeout(Duration::from_mins(1), exchange).await.with_context(|| format!("{method} {path}"))?
 }
