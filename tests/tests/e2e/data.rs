@@ -33,6 +33,10 @@ fn preview_imports_snapshot_and_rejects_broken_one() {
     let dev = Dev::start(&[]);
     let cluster = dev.cluster();
     let dir = tempfile::tempdir().expect("create temp dir");
+    if dir.path().metadata().expect("inspect temp dir").uid() != 0 {
+        test_skip::skip("restoring the owners of files needs root");
+        return;
+    }
     let file = dir.path().join("ekiden.yaml");
     fs::write(&file, FILE).expect("write app file");
     let does = |code: i32, args: &[&str]| -> CliOutput {
@@ -92,14 +96,9 @@ fn preview_imports_snapshot_and_rejects_broken_one() {
     assert!(refused.err.contains("is for apps in /private"), "{refused:?}");
     has(app, "of-files");
 
-    // A snapshot whose data is missing is never imported. Only an agent that runs as root uses restic.
-    let store = dev.scratch.path("data/agent/snapshots");
-    let (format, data, problem) = if store.metadata().expect("inspect store").uid() == 0 {
-        ("incremental", store.join("_restic"), "is missing")
-    } else {
-        ("archive", store.join(format!("{}.zst", taken[0][1..].replace('@', "/"))), "is truncated")
-    };
-    assert!(does(0, &["data", "list", "files"]).out.contains(format));
+    // A snapshot whose data is missing is never imported.
+    let (data, problem) = (dev.scratch.path("data/agent/snapshots/_restic"), "is missing");
+    assert!(does(0, &["data", "list", "files"]).out.contains("incremental"));
     let hidden = dev.scratch.path("hidden");
     fs::rename(&data, &hidden).expect("hide data");
     let refused = does(65, &["data", "reset", app, "--yes"]);

@@ -277,8 +277,15 @@ mod tests {
         }
     }
 
+    fn can_mount() -> bool {
+        rustix::process::geteuid().is_root() || test_skip::skip("mounting needs root")
+    }
+
     #[test]
     fn mounts_opened_path_until_dropped() {
+        if !can_mount() {
+            return;
+        }
         let node = Node::new();
         let place = node.wanted("").staging_path;
         for name in ["allowed/data", "allowed/data/file", "allowed/new/one", "allowed"] {
@@ -303,6 +310,9 @@ mod tests {
 
     #[test]
     fn follows_symlinks_only_within_allowed_directories() {
+        if !can_mount() {
+            return;
+        }
         let node = Node::new();
         symlink("data", node.path("allowed/inside")).unwrap();
         symlink(node.path("secret"), node.path("allowed/out")).unwrap();
@@ -351,6 +361,9 @@ mod tests {
 
     #[test]
     fn symlink_swap_cannot_redirect_a_mount() {
+        if !can_mount() {
+            return;
+        }
         let seconds = std::env::var("EKIDEN_RACE_SECONDS").ok().and_then(|it| it.parse().ok()).unwrap_or(2);
         let (bound, refused) = race(Duration::from_secs(seconds));
         println!("raced for {seconds} s: bound {bound} times, refused {refused} times");
