@@ -1,6 +1,6 @@
 //! Keeps a service from starting on its data with an older template, or with an image that sorts text differently.
 //!
-//! Only some image names tell how they sort. For the others, PostgreSQL's template checks before it accepts clients.
+//! Only some image names indicate the sort order. Otherwise PostgreSQL's template checks it before accepting clients.
 
 use crate::apply::Applier;
 use crate::apply::targets::{Target, Targets};

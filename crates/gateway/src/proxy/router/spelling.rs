@@ -39,7 +39,7 @@ pub(super) fn has_parent_segment(path: &[u8]) -> bool {
 
 /// Returns whether a framework could serve `protected` at `path`, through a format suffix or a front controller.
 ///
-/// A route whose prefix `found` spells out the alias is there on purpose, and takes it.
+/// Returns false if `found`, the prefix of the matched route, includes the alias, because that route is deliberate.
 pub(super) fn is_alias(path: &[u8], protected: &[u8], found: &str) -> bool {
     let (mut expected, mut own) = (segments(protected).peekable(), segments(path).zip(1..));
     while let Some(wanted) = expected.next() {
