@@ -23,6 +23,7 @@ mod log;
 mod login;
 mod member;
 mod node;
+mod notification;
 mod orphan;
 mod perf;
 mod plan;
@@ -75,6 +76,10 @@ pub use member::{BackupState, Member, MemberList, MemberState};
 pub use model::CLUSTER_KEY_SOURCE;
 pub use model::protocol::ARCHIVE_ROOT;
 pub use node::{BlockedDrain, Cordon, CordonRequest, Drain, Move, Node, NodeCondition, NodeList, PortRange, Resources};
+pub use notification::{
+    DeliveryStatus, Notification, NotificationChannel, NotificationChannelChange, NotificationData, NotificationEvent,
+    NotificationSettings, NotificationSettingsChange, NotificationTest,
+};
 pub use orphan::{AdoptedApp, Adoption, Orphan, OrphanList, SkippedOrphan};
 pub use perf::{PerfContent, PerfMetric, PerfReport, PerfReportList, PerfReportRequest};
 pub use plan::{FieldChange, Plan, PlannedApp};

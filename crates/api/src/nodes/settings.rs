@@ -132,6 +132,7 @@ fn render(state: &State, checked: Vec<Checked>) -> v3::ClusterSettings {
         snapshot_key_ids: defaults.keys.iter().map(|key| key.id.clone()).collect(),
         preview_auth: defaults.previews.auth.as_ref().map(render_auth),
         preview_allow: defaults.previews.allow.iter().map(ToString::to_string).collect(),
+        notifications: v3::NotificationSettings::default(),
         nodes: checked.into_iter().map(|checked| render_node(defaults, checked)).collect(),
     }
 }

@@ -1,5 +1,6 @@
 //! The cluster settings.
 
+use super::notification::{NotificationSettings, NotificationSettingsChange};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -24,6 +25,9 @@ pub struct ClusterSettings {
     /// The only client addresses and networks that reach them, if there are any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub preview_allow: Vec<String>,
+    /// Where the cluster sends notifications.
+    #[serde(default)]
+    pub notifications: NotificationSettings,
     /// What is in effect on each node, if `check` is set.
     pub nodes: Vec<NodeSettings>,
 }
@@ -111,4 +115,7 @@ pub struct ClusterSettingsChange {
     /// The only client addresses and networks that reach them. An empty list admits all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preview_allow: Option<Vec<String>>,
+    /// A change of the notification channels or the heartbeat.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub notifications: Option<NotificationSettingsChange>,
 }

@@ -109,6 +109,7 @@ impl Set {
         let lines = keys.iter().flat_map(|text| text.lines()).map(str::trim);
         let change = ClusterSettingsChange {
             exec: self.exec,
+            notifications: None,
             snapshot_store: self.snapshot_store.as_ref().map(store),
             snapshot_keys: lines.filter(|line| !line.is_empty()).map(str::to_owned).collect(),
             forget_store: self.forget_store.clone(),
