@@ -19,7 +19,7 @@ pub(crate) async fn check_command(control: &Scoped, command: &Command) -> Result
         return Ok(());
     }
     let state = control.view(Freshness::Linearizable).await?;
-    for job in jobs.into_iter().filter(|_| state.format_version() >= PREVIEW_JOBS) {
+    for job in jobs.into_iter().filter(|_| state.supports(PREVIEW_JOBS)) {
         let stored = state.environment_of(&PathId::from(&job.id));
         let place = stored.and_then(|stored| Some((&stored.path, stored.base.as_ref()?)));
         let place = place.or_else(|| put.and_then(|(path, options)| Some((path, options.base.as_ref()?))));

@@ -65,7 +65,7 @@ impl CostRecorder {
         }
         let state = self.control.view(Freshness::Local).await?;
         let is_wanted = state.cost_history().until.is_some() || state.nodes().any(|it| it.price_per_hour().is_some());
-        if !is_wanted || state.format_version() < COSTS {
+        if !is_wanted || !state.supports(COSTS) {
             return Ok(());
         }
         drop(state);

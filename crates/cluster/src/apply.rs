@@ -108,7 +108,7 @@ impl State {
             // These are most of the log. They skip what is no longer valid, and are rejected only if that is everything.
             Command::Report { .. } | Command::ReportPull { .. } | Command::Execute { .. } => false,
             Command::Deploy { .. } | Command::Apply { .. } | Command::PutEnvironment { .. } => true,
-            _ => self.format_version() >= UNDO_ALL_COMMANDS,
+            _ => self.supports(UNDO_ALL_COMMANDS),
         }
     }
 }
@@ -286,8 +286,9 @@ impl<'a> Applier<'a> {
         if format_version <= self.state.format_version() {
             return Err(Rejected::NoChange);
         }
-        if std::mem::replace(&mut self.state.format_version, format_version) < JOB_GATES && format_version >= JOB_GATES
-        {
+        let had_job_gates = self.state.supports(JOB_GATES);
+        self.state.format_version = format_version;
+        if !had_job_gates && self.state.supports(JOB_GATES) {
             self.state.block_unreleased_apps();
         }
         self.touch_apps_with_volumes();
@@ -519,7 +520,7 @@ impl<'a> Applier<'a> {
         let mut app = App::clone(app);
         let volume = instance.reservation.filter(|_| kind == TerminationKind::NotStarted);
         let code = volume.and_then(|volume| FailureCode::from_agent_message(message, volume));
-        let code = code.filter(|_| self.state.format_version() >= FAILURE_CODES);
+        let code = code.filter(|_| self.state.supports(FAILURE_CODES));
         let code = code.or_else(|| self.note_refused_image(&app, instance, exit_code));
         let failure = Arc::new(Failure {
             instance: instance.id,
@@ -534,13 +535,12 @@ impl<'a> Applier<'a> {
         });
         app.last_failure = Some(failure);
         if app.is_current(instance) {
-            let (format_version, policy, launched) =
-                (self.state.format_version(), &app.current.spec.policy, instance.launched);
+            let (policy, launched) = (&app.current.spec.policy, instance.launched);
             // Count simultaneous failures once. Otherwise a Docker crash under fifty instances would cause minutes of
             // backoff.
-            let is_counted = format_version >= SHARED_BACKOFF && app.backoff.is_same_incident(launched, now);
+            let is_counted = self.state.supports(SHARED_BACKOFF) && app.backoff.is_same_incident(launched, now);
             // An instance that vanishes on every start still backs off.
-            let is_blameless = format_version >= NO_BACKOFF_ON_HOST_FAILURE
+            let is_blameless = self.state.supports(NO_BACKOFF_ON_HOST_FAILURE)
                 && kind == TerminationKind::Vanished
                 && app.backoff.is_outlived(policy, launched, now);
             if !is_counted && !is_blameless {

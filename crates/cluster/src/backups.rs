@@ -250,7 +250,7 @@ pub fn initial_data(state: &State, app: &App, volume: InstanceId) -> Option<Init
 
 /// Returns the layout for new snapshots.
 pub fn store_layout(state: &State) -> StoreLayout {
-    if state.format_version() >= NESTED_SNAPSHOTS { StoreLayout::Nested } else { StoreLayout::Escaped }
+    if state.supports(NESTED_SNAPSHOTS) { StoreLayout::Nested } else { StoreLayout::Escaped }
 }
 
 /// Returns the time since which the selected settings have had their current values.

@@ -239,8 +239,7 @@ impl Copier<'_> {
 
     /// Returns the problem and the fix if the copy has a fixed address of a database that the environment has copied.
     fn fixed_address(&self, copy: &AppSpec) -> Option<String> {
-        fixed_addresses::in_definition(self.state, copy, &self.databases)
-            .filter(|_| self.state.format_version() >= COPIED_DATA)
+        fixed_addresses::in_definition(self.state, copy, &self.databases).filter(|_| self.state.supports(COPIED_DATA))
     }
 
     /// Maps a dependency to the environment's copy. Dependencies on uncopied apps of the base are dropped, since those

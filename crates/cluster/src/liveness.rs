@@ -228,7 +228,7 @@ impl Liveness {
         } else {
             state.lost_together.iter().filter(counts).cloned().collect()
         };
-        (state.format_version() >= BREAKER_STATE && !state.lost_together.iter().eq(&lost))
+        (state.supports(BREAKER_STATE) && !state.lost_together.iter().eq(&lost))
             .then_some(Command::SetBreakerNodes { lost })
     }
 

@@ -41,7 +41,9 @@ impl State {
         let gap = Gap { after: self.index, until: entry };
         self.gaps.push(gap);
         self.index = entry;
-        if std::mem::replace(&mut self.format_version, FORMAT_VERSION) < JOB_GATES {
+        let had_job_gates = self.supports(JOB_GATES);
+        self.format_version = FORMAT_VERSION;
+        if !had_job_gates {
             self.block_unreleased_apps();
         }
         self.former_members.extend(self.members.keys().copied());

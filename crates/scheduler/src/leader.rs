@@ -208,7 +208,7 @@ impl Leader {
             }
             _ => return None,
         };
-        (state.format_version() >= cluster::state::format_version::MEMBERS && !news.is_empty()).then_some(news)
+        (state.supports(cluster::state::format_version::MEMBERS) && !news.is_empty()).then_some(news)
     }
 
     /// Returns whether [`plan`](Self::plan) has work to do at `now`.

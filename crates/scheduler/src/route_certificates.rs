@@ -138,7 +138,7 @@ impl Manager<'_> {
         let next =
             now.plus_ms(if self.edges.is_complete() && has_all_lists { EVALUATION_INTERVAL_MS } else { KEY_RETRY_MS });
         let issuers = self.issuing.issuers();
-        if state.format_version() < GATEWAYS {
+        if !state.supports(GATEWAYS) {
             return (next, Vec::new());
         }
         let change = |it| Command::ChangeCertificates { change: Box::new(it) };

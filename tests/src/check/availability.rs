@@ -19,7 +19,7 @@ impl Check for Availability {
     fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
         let SimEvent::Applied { first: true, taken, .. } = fact else { return Ok(()) };
         let state = &taken.after;
-        if matches!(taken.entry.command, Command::Execute { .. }) && state.format_version() >= REINSTATEMENTS {
+        if matches!(taken.entry.command, Command::Execute { .. }) && state.supports(REINSTATEMENTS) {
             for event in taken.result.iter().flat_map(|applied| &applied.events) {
                 if let Event::InstanceStopping { instance } = event
                     && state.is_unreachable(instance)

@@ -163,7 +163,7 @@ impl Identity {
                 return Err(format!("{node}: container {name} is {container:?}, but is reported as {orphan:?}"));
             }
             let is_booked = container.ports.iter().all(|(port, _)| known.ports.contains_key(port));
-            if runs && !is_booked && state.format_version() >= cluster::state::format_version::FOOTPRINTS {
+            if runs && !is_booked && state.supports(cluster::state::format_version::FOOTPRINTS) {
                 return Err(format!(
                     "{node}: orphan {name} uses host ports {:?}, which are not reserved",
                     container.ports

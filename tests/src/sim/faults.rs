@@ -216,7 +216,7 @@ impl Options {
     /// another tenth. It draws no random numbers, so other seeds are unaffected.
     pub fn vary_by_seed(&mut self, seed: u64) {
         match seed % 10 {
-            6 => self.first_format_version = MEMBERS + (seed / 10) as u32 % (FORMAT_VERSION - MEMBERS),
+            6 => self.first_format_version = MEMBERS.since() + (seed / 10) as u32 % (FORMAT_VERSION - MEMBERS.since()),
             // Duplicate detection can only be checked if both agents can connect.
             3 => (self.expiry_ms, self.copy_ms) = (20_000 * self.time_scale.factor, 0),
             _ => {}
@@ -350,7 +350,7 @@ impl Options {
             Mutant::RisesAlone => {
                 (self.n_members, self.crash_ms, self.first_format_version) = (3, 8_000, FORMAT_VERSION - 1);
             }
-            Mutant::WritesAhead => (self.operator_ms, self.first_format_version) = (4_000, MEMBERS),
+            Mutant::WritesAhead => (self.operator_ms, self.first_format_version) = (4_000, MEMBERS.since()),
             Mutant::TakesSpareVolume => (self.think_ms, self.container_ms) = (1_000, 2_000),
             Mutant::DropsFallbackVolumes => (self.think_ms, self.start_fails) = (500, 300),
             Mutant::ForgetsLostVolumes => {

@@ -60,7 +60,7 @@ pub fn command(state: &State, rng: &mut Rng) -> Command {
         }
         (8, _) => set_secret(true),
         (9, _) => preview(state, rng, force),
-        (13 | 14, _) if state.format_version() >= PREVIEW_JOBS => restricted_preview(state, rng, force),
+        (13 | 14, _) if state.supports(PREVIEW_JOBS) => restricted_preview(state, rng, force),
         (10, _) if rng.chance(300) => Command::RemoveApp { app: id, force },
         (11, Some(deployment)) => Command::Cancel { deployment },
         (12, Some(deployment)) => Command::RollBack { deployment },
@@ -104,7 +104,7 @@ fn preview(state: &State, rng: &mut Rng, force: bool) -> Command {
     let name = AppId::parse(rng.pick::<&str>(&["web", "db"])).expect("a valid id");
     let requests = [(name, CopyOptions::default())].into();
     let apps = copies(state, &path(BASE), &path(PREVIEW), &requests, false, ReleaseMode::AllowBase).unwrap_or_default();
-    let allows_base_migration = (state.format_version() >= PREVIEW_JOBS).then_some(true);
+    let allows_base_migration = (state.supports(PREVIEW_JOBS)).then_some(true);
     let options = EnvironmentOptions { base: Some(path(BASE)), allows_base_migration, ..EnvironmentOptions::default() };
     Command::PutEnvironment { path: path(PREVIEW), options, request: order(apps, force) }
 }

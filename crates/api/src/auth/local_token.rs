@@ -37,7 +37,7 @@ impl Api {
         let leadership = self.control.leadership();
         let principal = if leadership.leading {
             Principal::Leader
-        } else if state.format_version() >= LOCAL_ADMIN_TOKENS {
+        } else if state.supports(LOCAL_ADMIN_TOKENS) {
             Principal::Member(self.control.member().await.id)
         } else {
             return Err(LocalTokenError::OnlyOnLeader);

@@ -52,7 +52,7 @@ pub(crate) async fn session(api: &Api, request: &Request) -> Result<Response, Er
     let provider = api.config.login.as_ref().map(|it| it.name.clone());
     let session = describe(&request.caller, needs_token);
     let can_attach = session.role.is_some()
-        && state.format_version() >= cluster::state::format_version::JOB_INPUT
+        && state.supports(cluster::state::format_version::JOB_INPUT)
         && state.nodes().all(|node| node.is_lost() || node.description.attaches_to_jobs());
     ok(&v3::Session { provider, can_attach, ..session })
 }

@@ -32,13 +32,13 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
 pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error> {
     let (path, requested) = (path_of(request)?, parse::environment(&request.object()?)?);
     let state = api.state().await?;
-    let (mut apps, has_isolation) = (copy(api, &state, &path, &requested)?, state.format_version() >= GATEWAYS);
+    let (mut apps, has_isolation) = (copy(api, &state, &path, &requested)?, state.supports(GATEWAYS));
     crate::storage::data::check_initial_data(api, &state, &apps).await?;
     crate::storage::pinned_snapshots::pin_snapshots(api, &state, &mut apps).await?;
     let EnvironmentRequest { mut options, force, .. } = requested;
     // Until every server supports isolation, all apps share one network anyway.
     options.network_of = options.network_of.filter(|_| has_isolation);
-    options.allows_base_migration = options.allows_base_migration.filter(|_| state.format_version() >= PREVIEW_JOBS);
+    options.allows_base_migration = options.allows_base_migration.filter(|_| state.supports(PREVIEW_JOBS));
     let apps = apps.into_iter().map(|it| (it, Expect::Any)).collect();
     let mut command = Box::new(DeployCommand {
         apps,

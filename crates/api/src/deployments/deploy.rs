@@ -116,7 +116,7 @@ impl ParsedDeploy {
         let mut command =
             DeployCommand { apps, force: self.force, once: None, options: self.options.clone(), passwords: Vec::new() };
         // Until every server is upgraded, a failing deployment keeps its lock.
-        command.options.takes_over &= state.format_version() >= TAKEOVERS;
+        command.options.takes_over &= state.supports(TAKEOVERS);
         passwords::generate(api, state, &mut command)?;
         // The digests of new images, or of all with `refresh`, are part of both the plan and the deploy.
         let mut specs: Vec<_> = command.apps.iter_mut().map(|it| &mut it.0).collect();

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 /// Returns a cluster in which `/shop`'s wildcard covers one of `/pay`'s hosts.
 async fn api() -> TestApi {
     let api = TestApi::new();
-    let _ = api.fake.apply(Principal::Leader, Command::RaiseFormatVersion { format_version: GATEWAYS });
+    let _ = api.fake.apply(Principal::Leader, Command::RaiseFormatVersion { format_version: GATEWAYS.since() });
     let issuers = Issuers { acme: Some("https://ca.test".to_owned()), dns: true, local: None };
     let change = Box::new(CertificateChange::Issuers(issuers));
     api.fake.apply(Principal::Leader, Command::ChangeCertificates { change }).unwrap();

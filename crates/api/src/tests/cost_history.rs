@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 fn control_plane() -> FakeControlPlane {
     let fake = FakeControlPlane::new();
-    fake.apply(Principal::Leader, Command::RaiseFormatVersion { format_version: COSTS }).unwrap();
+    fake.apply(Principal::Leader, Command::RaiseFormatVersion { format_version: COSTS.since() }).unwrap();
     fake
 }
 

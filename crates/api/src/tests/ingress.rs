@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 fn api() -> TestApi {
     let api = TestApi::new();
-    let _ = api.fake.apply(Principal::Leader, Command::RaiseFormatVersion { format_version: GATEWAYS });
+    let _ = api.fake.apply(Principal::Leader, Command::RaiseFormatVersion { format_version: GATEWAYS.since() });
     api
 }
 

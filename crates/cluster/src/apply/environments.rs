@@ -143,7 +143,7 @@ impl Applier<'_> {
             if !self.state.has_group(base) {
                 return Err(Rejected::NoGroup { group: base.clone() });
             }
-            if base.covers(path.as_str()) && (base.is_root() || self.state.format_version() < PROJECT_PREVIEWS) {
+            if base.covers(path.as_str()) && (base.is_root() || !self.state.supports(PROJECT_PREVIEWS)) {
                 return no(format!("it is inside its own base '{base}'"));
             }
         }
@@ -221,9 +221,7 @@ impl Applier<'_> {
     /// Returns the expiry time for a TTL, and the time of the expiry notice.
     fn expiry_times(&self, for_ms: u64) -> (Option<ClusterTime>, Option<ClusterTime>) {
         let at = |ms| Some(self.now().plus_ms(ms));
-        let notice = for_ms
-            .checked_sub(ENVIRONMENT_NOTICE_MS)
-            .filter(|it| *it > 0 && self.state.format_version() >= SUSPENSIONS);
+        let notice = for_ms.checked_sub(ENVIRONMENT_NOTICE_MS).filter(|it| *it > 0 && self.state.supports(SUSPENSIONS));
         (at(for_ms), notice.and_then(at))
     }
 
@@ -251,7 +249,7 @@ impl Applier<'_> {
                 } else {
                     let start = next.clamp(first, last);
                     let is_free = |it: &u16| {
-                        let is_routed = self.state.format_version() >= GATEWAYS && self.state.routes.has_port(*it);
+                        let is_routed = self.state.supports(GATEWAYS) && self.state.routes.has_port(*it);
                         !self.state.service_ports.contains_key(it) && !taken.contains(it) && !is_routed
                     };
                     let free = (start..=last).chain(first..start).find(is_free).ok_or(Rejected::NoServicePort)?;
@@ -365,9 +363,7 @@ impl Applier<'_> {
     /// change as a result.
     pub(super) fn resolve_addresses(&self, targets: &mut Targets) -> Result<(), Rejected> {
         let names = |it: &Target| matches!(it, Target::Spec(spec, _) if !spec.run.named_services().is_empty());
-        if self.state.format_version() < ADDRESSES
-            || (self.state.environments.is_empty() && !targets.apps.iter().any(names))
-        {
+        if !self.state.supports(ADDRESSES) || (self.state.environments.is_empty() && !targets.apps.iter().any(names)) {
             return Ok(());
         }
         let changed = targets.apps.iter().filter_map(|it| match it {

@@ -147,7 +147,7 @@ impl Applier<'_> {
             Goal::Run => {}
         }
         let app = self.state.apps.get(&instance.app);
-        let tried = app.and_then(|it| jobs::attempt_result(it, instance, &end, self.state.format_version()));
+        let tried = app.and_then(|it| jobs::attempt_result(it, instance, &end, self.state));
         let message = end.message.clone();
         let ended = Instance { condition: Condition::Ended(end), message, ..instance.clone() };
         let ended = self.put_instance(ended);

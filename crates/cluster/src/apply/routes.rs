@@ -55,7 +55,7 @@ impl Applier<'_> {
 
     /// Rejects malformed routes, hosts outside a group's domains, and duplicates.
     pub(super) fn check_routes(&self, targets: &Targets) -> Result<(), Rejected> {
-        if self.state.format_version() < GATEWAYS {
+        if !self.state.supports(GATEWAYS) {
             return Ok(());
         }
         let mut violations = Vec::new();
@@ -104,7 +104,7 @@ impl Applier<'_> {
     /// Rejects a new ingress route that another app has after the change. Duplicates in marathon-lb's labels are
     /// accepted, as they are by Marathon.
     pub(super) fn check_duplicate_routes(&self, targets: &Targets) -> Result<(), Rejected> {
-        if self.state.format_version() < GATEWAYS {
+        if !self.state.supports(GATEWAYS) {
             return Ok(());
         }
         let specs = targets.apps.iter().filter_map(Target::spec);

@@ -50,7 +50,7 @@ impl Applier<'_> {
             let mut targets = Targets::of(users.iter().cloned().map(Target::Restart).collect());
             targets.fixes_secret = self.state.changed_secrets.contains(&path);
             // The new value may be the fix for a failing deployment, but an interrupted rotation could lose the password.
-            targets.options.takes_over = !is_rotation && self.state.format_version() >= TAKEOVERS;
+            targets.options.takes_over = !is_rotation && self.state.supports(TAKEOVERS);
             // A job gets the new value for its next run, and does not run now.
             let is_job = |it: &AppId| self.state.live_app(it).is_some_and(|it| it.current.spec.policy.is_job());
             targets.jobs.incidental = users.into_iter().filter(is_job).collect();
@@ -112,7 +112,7 @@ impl Applier<'_> {
             return Err(Rejected::NoSecret { path });
         }
         self.check_lock(&path)?;
-        let has_routes = self.state.format_version() >= GATEWAYS;
+        let has_routes = self.state.supports(GATEWAYS);
         let user = self.state.users_of(&path).first().map(|it| it.id.clone());
         if let Some(app) = user.or_else(|| self.state.route_users(&path).find(|_| has_routes).cloned()) {
             return Err(Rejected::SecretUsed { app, path });
@@ -164,7 +164,7 @@ impl Applier<'_> {
     pub(super) fn check_secrets(&self, targets: &Targets) -> Result<(), Rejected> {
         for target in &targets.apps {
             let Target::Spec(spec, _) = target else { continue };
-            let routes = if self.state.format_version() >= GATEWAYS { ingress(spec).routes } else { Vec::new() };
+            let routes = if self.state.supports(GATEWAYS) { ingress(spec).routes } else { Vec::new() };
             let certificates = routes.iter().filter_map(|route| match route {
                 Route::Http(model::gateway::HttpRoute { tls: Tls::Secret(path), .. }) => Some(path),
                 _ => None,
@@ -193,7 +193,7 @@ impl Applier<'_> {
         if Secret::is_for(secret, app) {
             return true;
         }
-        if self.state.format_version() < PROJECT_PREVIEWS {
+        if !self.state.supports(PROJECT_PREVIEWS) {
             return false;
         }
         // Such a job has been generated from its app, which is checked as well.

@@ -71,7 +71,7 @@ impl Applier<'_> {
     /// Returns the apps that a deployment will start or change. A deployment must see them run to judge them.
     pub(super) fn started_by(&self, targets: &Targets) -> Vec<AppId> {
         let may_have_sleepers = !self.state.environments.is_empty() || self.state.has_autoscaled_apps();
-        if self.state.format_version() < SLEEP || !may_have_sleepers {
+        if !self.state.supports(SLEEP) || !may_have_sleepers {
             return Vec::new();
         }
         let runs = |target: &&Target| match target {

@@ -42,7 +42,7 @@ impl Applier<'_> {
     /// Records a health check failure. If a check never passed, the node may be at fault, for example through broken
     /// container networking. Without this, every replacement would land on the capacity just freed there.
     pub(super) fn record_unhealthy(&mut self, instance: &Instance) {
-        if self.state.format_version() >= NEVER_HEALTHY && instance.checks.iter().any(|it| it.first_success.is_none()) {
+        if self.state.supports(NEVER_HEALTHY) && instance.checks.iter().any(|it| it.first_success.is_none()) {
             // The replacement may have to wait until this instance has stopped.
             let ended = self.now().plus_ms(self.state.kill_grace_ms(instance));
             self.change_app(&instance.app, |app| {
@@ -71,7 +71,7 @@ impl Applier<'_> {
         self.mark_volume_used(instance);
         for id in instance.mounted_reservations() {
             if let Some(volume) = self.state.reservations.get_mut(&id)
-                && self.state.format_version >= MISSING_VOLUMES
+                && self.state.supports(MISSING_VOLUMES)
             {
                 Arc::make_mut(volume).has_data = true;
             }

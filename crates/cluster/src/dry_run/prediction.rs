@@ -99,7 +99,7 @@ pub fn predict(
     let seen = |(app, change): (&AppId, &Change)| predict_app(state, &dry_run, app, change, wanted.get(app));
     let mut apps: Vec<AppPrediction> = opened.changes.iter().map(seen).collect();
     apps.sort_by_key(|it| it.step);
-    if is_apply && state.format_version() >= SAFE_PRUNING {
+    if is_apply && state.supports(SAFE_PRUNING) {
         let last_start = apps.iter().filter(|it| it.after.is_some()).map(|it| it.step).max().unwrap_or(0);
         for app in apps.iter_mut().filter(|it| it.after.is_none() && it.stops > 0 && it.step < last_start) {
             app.warnings.push(Warning::RemovedFirst);

@@ -132,7 +132,7 @@ fn breaker_holds_when_losses_commit_late() {
 /// the breaker is open.
 fn lost_of(silent_from: &[u64], (until, office_ms): (u64, u64)) -> (Vec<u64>, bool) {
     let mut cluster = testing::cluster_of(silent_from.len() as u64);
-    write(&mut cluster, Command::RaiseFormatVersion { format_version: BREAKER_STATE }, 1);
+    write(&mut cluster, Command::RaiseFormatVersion { format_version: BREAKER_STATE.since() }, 1);
     let nodes: Vec<NodeId> = cluster.nodes().map(|it| it.id().clone()).collect();
     let mut liveness = Liveness::new(&cluster, LOSS_AFTER_MS, 0, Timestamp(0), ClusterTime(0));
     let mut lost_at = Vec::new();
@@ -196,13 +196,13 @@ fn breaker_state_is_logged_once_and_cleared_once() {
         }
         written
     };
-    assert_eq!(written(BREAKER_STATE, 0..0), [(104_500, 2), (359_500, 0)]);
+    assert_eq!(written(BREAKER_STATE.since(), 0..0), [(104_500, 2), (359_500, 0)]);
     assert_eq!(
-        written(BREAKER_STATE, 120_000..240_000),
-        written(BREAKER_STATE, 0..0),
+        written(BREAKER_STATE.since(), 120_000..240_000),
+        written(BREAKER_STATE.since(), 0..0),
         "the leader is paused in between"
     );
-    assert_eq!(written(BREAKER_STATE - 1, 0..0), [], "not all servers could read it");
+    assert_eq!(written(BREAKER_STATE.since() - 1, 0..0), [], "not all servers could read it");
 }
 
 #[test]

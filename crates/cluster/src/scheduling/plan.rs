@@ -594,7 +594,7 @@ pub fn plan(state: &State, agenda: &mut WorkQueue, now: ClusterTime) -> Plan {
             if let Some(at) = state.next_cooldown_end(now) {
                 agenda.requeue_at(id.clone(), at);
             }
-            if placed.is_empty() && !app.status_history.declined && state.format_version() >= PLACEMENT_FAILURES {
+            if placed.is_empty() && !app.status_history.declined && state.supports(PLACEMENT_FAILURES) {
                 // This plan's own placements may be the cause, so let the next plan explain it.
                 if has_placed || n_declined >= PLACEMENT_FAILURES_MAX {
                     apps.push(id.clone());

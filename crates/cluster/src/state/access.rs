@@ -132,8 +132,8 @@ impl State {
             matches!(command, Command::RecordExec { command, .. } if command.starts_with(SNAPSHOT_COMMAND));
         let is_input =
             matches!(command, Command::RecordExec { command, .. } if command == model::protocol::ATTACH_COMMAND);
-        let role = if (is_snapshot && self.format_version() >= PROJECT_PREVIEWS)
-            || (is_input && self.format_version() >= super::format_version::JOB_INPUT)
+        let role = if (is_snapshot && self.supports(PROJECT_PREVIEWS))
+            || (is_input && self.supports(super::format_version::JOB_INPUT))
         {
             Role::Deployer
         } else {

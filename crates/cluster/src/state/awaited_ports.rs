@@ -10,7 +10,7 @@ impl State {
     /// Returns the indexes of an instance's routed ports, unless it has checks of its own or has served already.
     pub(crate) fn awaited_ports(&self, app: &App, instance: &Instance) -> BTreeSet<usize> {
         let is_new = instance.condition == Condition::Staging || instance.awaits_port();
-        let version = app.policy_version(instance).filter(|_| is_new && self.format_version() >= PORT_READINESS);
+        let version = app.policy_version(instance).filter(|_| is_new && self.supports(PORT_READINESS));
         let Some(spec) = version.map(|it| &it.spec) else { return BTreeSet::new() };
         if !spec.policy.health_checks.is_empty() || !spec.policy.readiness_checks.is_empty() {
             return BTreeSet::new();

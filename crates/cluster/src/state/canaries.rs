@@ -34,7 +34,7 @@ impl State {
 
     /// Returns the canary settings that apply to a definition. An environment has no live traffic to judge by.
     pub(crate) fn canary_policy(&self, spec: &AppSpec) -> Option<CanaryPolicy> {
-        let policy = spec.canary_policy().filter(|_| self.format_version() >= CANARIES && spec.instances > 0)?;
+        let policy = spec.canary_policy().filter(|_| self.supports(CANARIES) && spec.instances > 0)?;
         self.environment_of(&PathId::from(&spec.id)).is_none().then_some(policy)
     }
 

@@ -22,7 +22,7 @@ impl State {
     /// Returns whether the next comparison is due.
     pub fn is_comparison_due(&self, now: ClusterTime) -> bool {
         let last = &self.comparison;
-        self.format_version() >= crate::state::format_version::COMPARISONS
+        self.supports(crate::state::format_version::COMPARISONS)
             && self.members.len() > 1
             && self.index >= last.index + MIN_ENTRIES
             && (last.is_none() || now.since_ms(last.asked) >= MIN_INTERVAL_MS)

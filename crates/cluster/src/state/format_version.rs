@@ -26,205 +26,224 @@ use model::{AppSpec, GroupUpdate, Settings, VolumeChange};
 /// | 9 | the lost nodes counted by the node-loss circuit breaker |
 /// | 10 | no backoff for instances that die with their host |
 /// | 11 | release commands that block launches; retained volumes and staged restores; secrets inherited from a preview's base; reworded failure messages |
-/// | 12, 13 | the constants below that have these values |
+/// | 12, 13 | the capabilities below that have these values |
 pub use model::FORMAT_VERSION;
 
-/// The format version that stores the servers in the state.
-pub const MEMBERS: u32 = 2;
+/// A kind of stored data, or a behaviour of [`State::apply`], that a format version adds. Ask [`State::supports`]
+/// before using it. Capabilities are ordered by their format version.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Capability(u32);
+
+impl Capability {
+    /// Returns the first format version that has this capability.
+    pub const fn since(self) -> u32 {
+        self.0
+    }
+}
+
+/// Everything that the first format version has.
+const INITIAL: Capability = Capability(1);
+
+/// Stores the servers in the state.
+pub const MEMBERS: Capability = Capability(2);
 
 /// Adds placement failures.
-pub(crate) const PLACEMENT_FAILURES: u32 = 2;
+pub(crate) const PLACEMENT_FAILURES: Capability = Capability(2);
 
 /// Adds certificate revocation.
-pub(crate) const REVOCATIONS: u32 = 2;
+pub(crate) const REVOCATIONS: Capability = Capability(2);
 
 /// Adds secrets.
-const SECRETS: u32 = 2;
+const SECRETS: Capability = Capability(2);
 
 /// Adds state comparisons between servers.
-pub(crate) const COMPARISONS: u32 = 2;
+pub(crate) const COMPARISONS: Capability = Capability(2);
 
 /// Adds run policies.
-const RUN_POLICIES: u32 = 2;
+const RUN_POLICIES: Capability = Capability(2);
 
 /// Adds cordons.
-const CORDONS: u32 = 3;
+const CORDONS: Capability = Capability(3);
 
 /// Adds the start times of node conditions.
-pub(crate) const CONDITIONS: u32 = 4;
+pub(crate) const CONDITIONS: Capability = Capability(4);
 
 /// Simultaneous failures increase an app's backoff only once.
-pub(crate) const SHARED_BACKOFF: u32 = 4;
+pub(crate) const SHARED_BACKOFF: Capability = Capability(4);
 
 /// Adds orphan adoption.
-const ADOPTIONS: u32 = 4;
+const ADOPTIONS: Capability = Capability(4);
 
 /// Adds instance moves.
-const MOVES: u32 = 4;
+const MOVES: Capability = Capability(4);
 
 /// Adds environments.
-const ENVIRONMENTS: u32 = 5;
+const ENVIRONMENTS: Capability = Capability(5);
 
 /// Adds releases.
-const RELEASES: u32 = 5;
+const RELEASES: Capability = Capability(5);
 
 /// Adds the phase timings of deployments.
-pub(crate) const PHASE_TIMINGS: u32 = 5;
+pub(crate) const PHASE_TIMINGS: Capability = Capability(5);
 
 /// Adds jobs.
-const JOBS: u32 = 5;
+const JOBS: Capability = Capability(5);
 
 /// A job has at most one instance, even when its group is scaled.
-pub(crate) const SINGLE_INSTANCE_JOBS: u32 = 7;
+pub(crate) const SINGLE_INSTANCE_JOBS: Capability = Capability(7);
 
 /// Adds service references in environment variables.
-pub(crate) const ADDRESSES: u32 = 5;
+pub(crate) const ADDRESSES: Capability = Capability(5);
 
-/// The format version that adds node clock skew.
-pub const CLOCKS: u32 = 6;
+/// Adds node clock skew.
+pub const CLOCKS: Capability = Capability(6);
 
 /// Adds performance reports.
-const PERF_REPORTS: u32 = 6;
+const PERF_REPORTS: Capability = Capability(6);
 
 /// Adds per-user environment limits.
-const ENVIRONMENT_LIMITS: u32 = 6;
+const ENVIRONMENT_LIMITS: Capability = Capability(6);
 
 /// Adds environment suspension and expiry notices.
-pub(crate) const SUSPENSIONS: u32 = 6;
+pub(crate) const SUSPENSIONS: Capability = Capability(6);
 
-/// The format version that accounts for the resources used by orphans.
-pub const FOOTPRINTS: u32 = 8;
+/// Accounts for the resources used by orphans.
+pub const FOOTPRINTS: Capability = Capability(8);
 
 /// An app avoids a node on which an instance never became healthy.
-pub(crate) const NEVER_HEALTHY: u32 = 8;
+pub(crate) const NEVER_HEALTHY: Capability = Capability(8);
 
 /// The lost nodes counted by the node-loss circuit breaker survive a leader change.
-pub(crate) const BREAKER_STATE: u32 = 9;
+pub(crate) const BREAKER_STATE: Capability = Capability(9);
 
 /// An instance that was given up on a lost node is reinstated if it returns while its app needs it.
-pub const REINSTATEMENTS: u32 = 13;
+pub const REINSTATEMENTS: Capability = Capability(13);
 
 /// An instance that vanished through no fault of its own causes no backoff.
-pub(crate) const NO_BACKOFF_ON_HOST_FAILURE: u32 = 10;
+pub(crate) const NO_BACKOFF_ON_HOST_FAILURE: Capability = Capability(10);
 
 /// Adds spare and retained volumes, and imports.
-pub(crate) const VOLUMES: u32 = 11;
+pub(crate) const VOLUMES: Capability = Capability(11);
 
 /// Servers maintain release jobs, and block versions until their jobs have succeeded.
-pub(crate) const JOB_GATES: u32 = 11;
+pub(crate) const JOB_GATES: Capability = Capability(11);
 
 /// A deployment that only waits out `min_healthy_time` lets the next change proceed.
-pub(crate) const HANDOVERS: u32 = 11;
+pub(crate) const HANDOVERS: Capability = Capability(11);
 
 /// Adds group rollbacks.
-pub(crate) const GROUP_ROLLBACKS: u32 = 11;
+pub(crate) const GROUP_ROLLBACKS: Capability = Capability(11);
 
 /// A preview may use its base's secrets and be inside its base, and deployers may take snapshots.
-pub(crate) const PROJECT_PREVIEWS: u32 = 11;
+pub(crate) const PROJECT_PREVIEWS: Capability = Capability(11);
 
 /// Rewords the failure messages that are stored in the state.
-pub(crate) const REWORDED_MESSAGES: u32 = 11;
+pub(crate) const REWORDED_MESSAGES: Capability = Capability(11);
 
 /// Adds gateways, route checks, certificates, isolated groups and service addresses without Consul.
-pub const GATEWAYS: u32 = 11;
+pub const GATEWAYS: Capability = Capability(11);
 
-/// The format version that adds the cost history and budgets.
-pub const COSTS: u32 = 11;
+/// Adds the cost history and budgets.
+pub const COSTS: Capability = Capability(11);
 
 /// Adds backing services and their generated passwords.
-pub(crate) const BACKING_SERVICES: u32 = 11;
+pub(crate) const BACKING_SERVICES: Capability = Capability(11);
 
 /// A service with data gets neither an older template nor an image with another sort order.
-pub(crate) const SERVICE_DATA: u32 = 13;
+pub(crate) const SERVICE_DATA: Capability = Capability(13);
 
 /// A follower may forward a new admin token to the leader.
-pub const LOCAL_ADMIN_TOKENS: u32 = 12;
+pub const LOCAL_ADMIN_TOKENS: Capability = Capability(12);
 
 /// Adds autoscaling.
-pub(crate) const AUTOSCALING: u32 = 11;
+pub(crate) const AUTOSCALING: Capability = Capability(11);
 
 /// An environment records the data that it has copied, and every change keeps its apps away from the originals.
-pub(crate) const COPIED_DATA: u32 = 12;
+pub(crate) const COPIED_DATA: Capability = Capability(12);
 
 /// A preview runs no job that could change its base's data, unless a user has allowed that.
-pub const PREVIEW_JOBS: u32 = 13;
+pub const PREVIEW_JOBS: Capability = Capability(13);
 
 /// A preview's routes have the current guards of its base.
-pub const INHERITED_GUARDS: u32 = 13;
+pub const INHERITED_GUARDS: Capability = Capability(13);
 
 /// A client can attach to the standard input of a job.
-pub const JOB_INPUT: u32 = 13;
+pub const JOB_INPUT: Capability = Capability(13);
 
 /// Data snapshots are stored under their plain names.
-pub(crate) const NESTED_SNAPSHOTS: u32 = 12;
+pub(crate) const NESTED_SNAPSHOTS: Capability = Capability(12);
 
 /// Adds applied directories.
-const DIRECTORIES: u32 = 11;
+const DIRECTORIES: Capability = Capability(11);
 
 /// Apps wait for missing volumes, a restored cluster adopts what its agents run, and a service has one instance.
-pub const MISSING_VOLUMES: u32 = 12;
+pub const MISSING_VOLUMES: Capability = Capability(12);
 
 /// An apply cannot change the objects of another environment.
-pub(crate) const SEPARATE_ENVIRONMENTS: u32 = 12;
+pub(crate) const SEPARATE_ENVIRONMENTS: Capability = Capability(12);
 
 /// An apply removes apps last, and keeps those whose file names another project.
-pub(crate) const SAFE_PRUNING: u32 = 12;
+pub(crate) const SAFE_PRUNING: Capability = Capability(12);
 
 /// Apps wait for the release commands of their build source, whatever their image.
-pub(crate) const BUILD_SOURCES: u32 = 12;
+pub(crate) const BUILD_SOURCES: Capability = Capability(12);
 
 /// Nodes pull an image before an instance stops for its replacement. Locks and pins yield if the image is unavailable.
-pub(crate) const IMAGE_PULLS: u32 = 12;
+pub(crate) const IMAGE_PULLS: Capability = Capability(12);
 
 /// An instance with a route and no checks serves only once its port accepts connections.
-pub(crate) const PORT_READINESS: u32 = 12;
+pub(crate) const PORT_READINESS: Capability = Capability(12);
 
 /// Every rejected command is undone. Earlier versions undo only those that deploy a request.
-pub(crate) const UNDO_ALL_COMMANDS: u32 = 12;
+pub(crate) const UNDO_ALL_COMMANDS: Capability = Capability(12);
 
 /// New failure reasons are stored as codes.
-pub(crate) const FAILURE_CODES: u32 = 12;
+pub(crate) const FAILURE_CODES: Capability = Capability(12);
 
 /// An app records the backup schedule and routes that a `/v2` write removed, and keeps its preview record.
-pub(crate) const DROPPED_SETTINGS: u32 = 12;
+pub(crate) const DROPPED_SETTINGS: Capability = Capability(12);
 
 /// Volumes can be moved, resized and added, and the leader replaces one whose node stays lost.
-pub(crate) const VOLUME_MOVES: u32 = 12;
+pub(crate) const VOLUME_MOVES: Capability = Capability(12);
 
-/// The format version that adds uploaded images.
-pub const STORED_IMAGES: u32 = 12;
+/// Adds uploaded images.
+pub const STORED_IMAGES: Capability = Capability(12);
 
 /// Adds the cluster settings.
-const NODE_DEFAULTS: u32 = 12;
+const NODE_DEFAULTS: Capability = Capability(12);
 
 /// Apps without a memory limit.
-const UNLIMITED_MEMORY: u32 = 12;
+const UNLIMITED_MEMORY: Capability = Capability(12);
 
 /// Adds the files in definitions.
-const MOUNTED_FILES: u32 = 12;
+const MOUNTED_FILES: Capability = Capability(12);
 
 /// Adds replicated services.
-pub(crate) const REPLICAS: u32 = 12;
+pub(crate) const REPLICAS: Capability = Capability(12);
 
 /// A deploy, or a restart for a secret, may take over from a failing deployment of the same apps.
-pub const TAKEOVERS: u32 = 12;
+pub const TAKEOVERS: Capability = Capability(12);
 
 /// An app can mount the persistent volume of another.
-const SHARED_VOLUMES: u32 = 12;
+const SHARED_VOLUMES: Capability = Capability(12);
 
 /// Adds canaries.
-pub(crate) const CANARIES: u32 = 12;
+pub(crate) const CANARIES: Capability = Capability(12);
 
 /// Idle apps sleep without a new version, and requests wake them.
-pub(crate) const SLEEP: u32 = 12;
+pub(crate) const SLEEP: Capability = Capability(12);
 
 /// Adds route options, maintenance mode and HTTPS to apps.
-const ROUTE_OPTIONS: u32 = 12;
+const ROUTE_OPTIONS: Capability = Capability(12);
 
 impl Command {
     /// Returns the format version required to write this command. Version announcements are readable by every binary
     /// that has format versions.
     pub fn format_version(&self) -> u32 {
+        self.newest_capability().since()
+    }
+
+    fn newest_capability(&self) -> Capability {
         match self {
             Self::AddToken { .. }
             | Self::RevokeToken { .. }
@@ -274,7 +293,7 @@ impl Command {
                 REPLICAS
             }
             Self::ChangeVolumes { .. } => VOLUMES,
-            Self::Configure { settings } if *settings != writable_settings(settings, VOLUMES - 1) => VOLUMES,
+            Self::Configure { settings } if *settings != writable_settings(settings, VOLUMES.since() - 1) => VOLUMES,
             Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::ExpireVolume { .. })) => VOLUMES,
             Self::Apply { request } if !request.override_environments.is_empty() => SEPARATE_ENVIRONMENTS,
             Self::Apply { request } if request.deploy.options.takes_over => TAKEOVERS,
@@ -306,7 +325,7 @@ impl Command {
                 SUSPENSIONS
             }
             Self::PutEnvironment { .. } | Self::EndEnvironment { .. } => ENVIRONMENTS,
-            Self::PutApps { apps, .. } => apps.iter().map(|it| required_for_app(&it.0)).max().unwrap_or(1),
+            Self::PutApps { apps, .. } => apps.iter().map(|it| required_for_app(&it.0)).max().unwrap_or(INITIAL),
             Self::Deploy { request } => required_for_deploy(request),
             Self::PutGroup { update, .. } => required_for_group(update),
             Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::EndEnvironment { .. })) => ENVIRONMENTS,
@@ -340,22 +359,22 @@ impl Command {
             | Self::ReportUnassigned { .. }
             | Self::RemoveOrphans { .. }
             | Self::Report { .. }
-            | Self::Execute { .. } => 1,
+            | Self::Execute { .. } => INITIAL,
         }
     }
 }
 
-/// Returns the format version that the definitions in a request require.
-fn required_for_deploy(request: &DeployCommand) -> u32 {
-    request.apps.iter().map(|it| required_for_app(&it.0)).max().unwrap_or(1)
+/// Returns the newest capability that the definitions in a request require.
+fn required_for_deploy(request: &DeployCommand) -> Capability {
+    request.apps.iter().map(|it| required_for_app(&it.0)).max().unwrap_or(INITIAL)
 }
 
-/// Returns the format version that a definition requires.
-fn required_for_app(spec: &AppSpec) -> u32 {
+/// Returns the newest capability that a definition requires.
+fn required_for_app(spec: &AppSpec) -> Capability {
     // Earlier servers ignore the setting, and run the release command only through a job that the app depends on.
     let has_job = || spec.id.release_job().is_some_and(|it| spec.depends_on(&it));
     let settings = &spec.policy.settings;
-    let declared = settings.entries().map(|entry| entry.declaration.requires).max().unwrap_or(1);
+    let declared = settings.entries().map(|entry| Capability(entry.declaration.requires)).max().unwrap_or(INITIAL);
     let implied = match spec {
         _ if has_route_options(spec) => ROUTE_OPTIONS,
         _ if spec.run.unlimited_memory => UNLIMITED_MEMORY,
@@ -367,27 +386,33 @@ fn required_for_app(spec: &AppSpec) -> u32 {
         _ if !spec.run.named_services().is_empty() => ADDRESSES,
         _ if spec.policy.is_job() => JOBS,
         _ if spec.run.has_secrets() => SECRETS,
-        _ => 1,
+        _ => INITIAL,
     };
     declared.max(implied)
 }
 
 fn has_route_options(spec: &AppSpec) -> bool {
     let has_options = |route: &RouteSettings| {
-        route.tls.value() == Some(TlsMode::Passthrough) || route.entries().any(|it| it.declaration.requires > GATEWAYS)
+        route.tls.value() == Some(TlsMode::Passthrough)
+            || route.entries().any(|it| it.declaration.requires > GATEWAYS.since())
     };
     spec.policy.settings.routes.values().any(has_options)
         || spec.run.ports.iter().any(|port| AppProtocol::of(port) == AppProtocol::Https)
 }
 
-/// Returns the format version that a group update requires.
-fn required_for_group(update: &GroupUpdate) -> u32 {
+/// Returns the newest capability that a group update requires.
+fn required_for_group(update: &GroupUpdate) -> Capability {
     let (apps, groups) =
         (update.apps.iter().flatten().map(required_for_app), update.groups.iter().flatten().map(required_for_group));
-    apps.chain(groups).max().unwrap_or(1)
+    apps.chain(groups).max().unwrap_or(INITIAL)
 }
 
 impl State {
+    /// Returns whether every server has the capability, so that it may be used.
+    pub fn supports(&self, capability: Capability) -> bool {
+        self.format_version() >= capability.since()
+    }
+
     /// Returns the newest format version that may be written.
     pub fn format_version(&self) -> u32 {
         self.format_version.max(1)
@@ -424,16 +449,14 @@ impl State {
 /// Returns `settings` with defaults for those that cannot be written at `format_version`.
 pub fn writable_settings(settings: &Settings, format_version: u32) -> Settings {
     let mut settings = settings.clone();
-    if format_version < GATEWAYS {
+    if format_version < GATEWAYS.since() {
         settings.consul_references = false;
-    }
-    if format_version < GATEWAYS {
         (settings.haproxy_groups, settings.preview_domain) = (Settings::default().haproxy_groups, None);
     }
-    if format_version < COSTS {
+    if format_version < COSTS.since() {
         settings.cost_cpu_percent = Settings::default().cost_cpu_percent;
     }
-    if format_version < VOLUMES {
+    if format_version < VOLUMES.since() {
         settings.volume_retention_ms = Settings::default().volume_retention_ms;
     }
     settings

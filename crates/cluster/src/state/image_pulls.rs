@@ -16,7 +16,7 @@ impl State {
     /// Returns whether an instance keeps running until a node has the image of its replacement. On the node of an
     /// earlier release's agent, it does not.
     pub(crate) fn waits_for_image(&self, instance: &Instance) -> bool {
-        self.format_version() >= IMAGE_PULLS
+        self.supports(IMAGE_PULLS)
             && instance.is_running()
             && !self.is_unreachable(instance)
             && self.node(&instance.node).is_some_and(|node| node.description.pulls_ahead())
@@ -24,7 +24,7 @@ impl State {
 
     /// Returns whether an app's desired version cannot start because its image is unavailable.
     pub(crate) fn lacks_image(&self, app: &App, now: ClusterTime) -> bool {
-        if self.format_version() < IMAGE_PULLS {
+        if !self.supports(IMAGE_PULLS) {
             return false;
         }
         if app.is_rolling_out() && app.target_pulls().is_some() {

@@ -14,7 +14,7 @@ use std::mem::discriminant;
 impl State {
     /// Protects the routes of an app in `preview` as those of its originals are.
     pub(super) fn inherit_guards(&self, preview: &PathId, app: &AppId, routes: &mut Vec<(RouteSource, Route)>) {
-        let originals: Vec<AppId> = self.base_ids(app).filter(|_| self.format_version() >= INHERITED_GUARDS).collect();
+        let originals: Vec<AppId> = self.base_ids(app).filter(|_| self.supports(INHERITED_GUARDS)).collect();
         for original in originals.iter().rev() {
             let own: Vec<&Route> = self.forwarding_routes(original).collect();
             let hosts: BTreeSet<&str> = own.iter().filter_map(|route| Some(http(route)?.host.as_str())).collect();

@@ -57,7 +57,7 @@ impl State {
 
     /// Returns an app's additional short names, in lowercase. Entries that are not host names are ignored.
     pub fn service_aliases(&self, spec: &AppSpec) -> Vec<String> {
-        let aliases = spec.policy.settings.service_aliases.text().filter(|_| self.format_version() >= GATEWAYS);
+        let aliases = spec.policy.settings.service_aliases.text().filter(|_| self.supports(GATEWAYS));
         let Some(aliases) = aliases else { return Vec::new() };
         let is_label = |it: &str| {
             (1..64).contains(&it.len()) && it.bytes().all(|it| it.is_ascii_alphanumeric() || matches!(it, b'-' | b'_'))

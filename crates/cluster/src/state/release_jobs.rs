@@ -25,7 +25,7 @@ impl State {
 
     /// Returns whether a release job has the image that was built together with `app`, which was deployed at `version`.
     pub(crate) fn is_release_of_build(&self, job: &AppSpec, app: &AppSpec, version: Version) -> bool {
-        let source = app.build_source().filter(|_| self.format_version() >= BUILD_SOURCES);
+        let source = app.build_source().filter(|_| self.supports(BUILD_SOURCES));
         let Some((source, owner)) = source.zip(self.release_owner(&job.id)) else { return false };
         // Scaling a blocked app adds a later version with an earlier definition.
         let owner_then = owner.versions.range(..=version).map(|(_, it)| it).max_by_key(|it| it.configured);

@@ -78,7 +78,7 @@ impl State {
         let is_news = |(id, used): (&InstanceId, &VolumeUse)| {
             self.regainable_volume(&used.app, *id).is_some() || self.is_left_behind(node, &used.app, *id)
         };
-        self.format_version() >= MISSING_VOLUMES && (self.expects_inventory(node) || volumes.any(is_news))
+        self.supports(MISSING_VOLUMES) && (self.expects_inventory(node) || volumes.any(is_news))
     }
 
     /// Returns whether an app's volume is on record no more because its node was removed, and has joined again.
@@ -125,7 +125,7 @@ impl State {
 
     /// Returns what an agent must remember so that a restored cluster can adopt the instance.
     pub(crate) fn adoption_hints(&self, instance: &Instance) -> AdoptionHints {
-        let Some(app) = self.apps.get(&instance.app).filter(|_| self.format_version() >= MISSING_VOLUMES) else {
+        let Some(app) = self.apps.get(&instance.app).filter(|_| self.supports(MISSING_VOLUMES)) else {
             return AdoptionHints::default();
         };
         let paths = app.versions.get(&instance.run).into_iter().flat_map(|it| it.spec.run.secrets.values());

@@ -77,7 +77,7 @@ impl State {
 
     /// Earlier format versions cannot reinstate an instance, so one whose replacement fits nowhere must make room.
     fn blocks_own_replacement(&self, app: &App, instance: &Instance) -> bool {
-        self.format_version() < REINSTATEMENTS
+        !self.supports(REINSTATEMENTS)
             && app.status_history.declined
             && app.is_current(instance)
             && self.has_vacancy(app)

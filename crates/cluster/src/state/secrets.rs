@@ -54,8 +54,7 @@ impl State {
     /// Whether a secret is the password of a backing service.
     pub fn is_service_password(&self, secret: &PathId) -> bool {
         let service = secret.password_owner().and_then(|it| self.live_app(&it));
-        self.format_version() >= BACKING_SERVICES
-            && service.is_some_and(|it| it.current.spec.service_password() == Some(secret))
+        self.supports(BACKING_SERVICES) && service.is_some_and(|it| it.current.spec.service_password() == Some(secret))
     }
 
     /// Returns when a service password that an app has was last set. Instances from before that cannot connect.

@@ -12,7 +12,7 @@ use std::sync::Arc;
 impl State {
     /// Returns whether requests wake idle apps. Otherwise an idle environment is suspended until a user resumes it.
     pub fn wakes_on_request(&self) -> bool {
-        self.format_version() >= SLEEP && !self.gateways.is_empty()
+        self.supports(SLEEP) && !self.gateways.is_empty()
     }
 
     /// Returns whether an environment has sleeping apps, and runs no others.
@@ -126,7 +126,7 @@ impl State {
         let can_sleep = app.sleep.is_some()
             || spec.sleep_after_ms().is_some()
             || environment.is_some_and(|it| it.rest.after_ms.is_some());
-        if !can_sleep || app.is_stopped() || app.is_job() || self.format_version() < SLEEP {
+        if !can_sleep || app.is_stopped() || app.is_job() || !self.supports(SLEEP) {
             return None;
         }
         let health = spec.policy.health_checks.iter().filter_map(|check| match &check.kind {

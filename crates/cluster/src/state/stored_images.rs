@@ -28,7 +28,7 @@ impl State {
     /// Returns why the cluster cannot accept uploads, if it cannot.
     pub fn upload_blocker(&self) -> Option<String> {
         let mut live = self.nodes.values().filter(|node| !node.is_lost()).peekable();
-        if self.format_version() < STORED_IMAGES {
+        if !self.supports(STORED_IMAGES) {
             Some("not all servers are upgraded yet".to_owned())
         } else if live.peek().is_none() {
             Some("the cluster has no nodes".to_owned())

@@ -63,7 +63,7 @@ impl State {
 
     /// How long volumes are retained, in milliseconds. It is 0 until every server supports retention.
     pub fn volume_retention_ms(&self) -> u64 {
-        if self.format_version() >= VOLUMES { self.settings.volume_retention_ms } else { 0 }
+        if self.supports(VOLUMES) { self.settings.volume_retention_ms } else { 0 }
     }
 
     /// Puts the running import's snapshot into the definition that the agent receives, if the import loads this

@@ -244,7 +244,9 @@ fn only_those_with_access_share_a_network_or_approve_an_edge() {
     for (command, allowed) in [(share, "root ci ops lead"), (approve, "root")] {
         for name in ["root", "ci", "ops", "lead", "run"] {
             let mut cluster = cluster();
-            cluster.submit(Command::RaiseFormatVersion { format_version: state::format_version::GATEWAYS }).unwrap();
+            cluster
+                .submit(Command::RaiseFormatVersion { format_version: state::format_version::GATEWAYS.since() })
+                .unwrap();
             cluster.submit(Command::AddToken { options: options("run", Role::Deployer, "/pay/run") }).unwrap();
             let result = cluster.apply_as(user(name), command.clone());
             assert_eq!(result.is_ok(), allowed.contains(name), "{name}: {result:?}");

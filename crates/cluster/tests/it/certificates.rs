@@ -26,7 +26,7 @@ fn path(text: &str) -> PathId {
 
 fn cluster(issuers: Issuers) -> Cluster {
     let mut cluster = Cluster::with_nodes(1);
-    cluster.submit(Command::RaiseFormatVersion { format_version: GATEWAYS }).unwrap();
+    cluster.submit(Command::RaiseFormatVersion { format_version: GATEWAYS.since() }).unwrap();
     change(&mut cluster, CertificateChange::Issuers(issuers));
     cluster
 }

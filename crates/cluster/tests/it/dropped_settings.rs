@@ -91,7 +91,7 @@ fn deploy_removes_settings_on_purpose() {
 
 #[test]
 fn mixed_cluster_warns_and_stores_nothing_new() {
-    let mut cluster = cluster_at(GATEWAYS, &[BACKUP]);
+    let mut cluster = cluster_at(GATEWAYS.since(), &[BACKUP]);
     assert_eq!(put(&mut cluster, &[]), [BACKUP.0]);
     assert_eq!(lost(&cluster), None);
 }

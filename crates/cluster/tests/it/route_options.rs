@@ -59,7 +59,7 @@ fn options_need_every_server_to_know_them() {
     let required = |labels: &[(&str, &str)]| {
         Command::PutApps { apps: vec![(routed(WEB, labels), Expect::Any)], force: false }.format_version()
     };
-    assert_eq!(required(&[HOST]), GATEWAYS);
+    assert_eq!(required(&[HOST]), GATEWAYS.since());
     for option in [("0_ALLOW", "::1"), ("0_TLS", "passthrough")] {
         assert_eq!(required(&[HOST, option]), 12);
     }

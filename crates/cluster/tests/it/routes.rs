@@ -13,7 +13,7 @@ const HOST: &str = "EKIDEN_INGRESS_0_HOST";
 
 fn cluster() -> Cluster {
     let mut cluster = Cluster::with_nodes(2);
-    cluster.submit(Command::RaiseFormatVersion { format_version: GATEWAYS }).unwrap();
+    cluster.submit(Command::RaiseFormatVersion { format_version: GATEWAYS.since() }).unwrap();
     let settings = Settings { preview_domain: Some("pr.example".to_owned()), ..settings() };
     cluster.submit(Command::Configure { settings }).unwrap();
     let agent = cluster.state.nodes().next().unwrap().description.agent;
@@ -292,7 +292,7 @@ fn incremental_table_equals_a_full_derivation() {
     let (mut n_routes, mut n_endpoints) = (0, 0);
     for seed in 0..12 {
         let (mut cluster, mut dice) = (Cluster::with_nodes(0), SeededRng(seed));
-        cluster.submit(Command::RaiseFormatVersion { format_version: GATEWAYS }).unwrap();
+        cluster.submit(Command::RaiseFormatVersion { format_version: GATEWAYS.since() }).unwrap();
         let (mut table, mut old) = (Table::default(), State::new());
         for step in 0..200 {
             for _ in 0..=dice.roll(2) {

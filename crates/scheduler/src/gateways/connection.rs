@@ -68,9 +68,9 @@ async fn run(publisher: &Publisher, term: u64, agent: u64, link: Link<Stream>) -
 /// Confirms that this server has every acknowledged change, and returns why the gateway cannot be served, if so.
 async fn rejection(publisher: &Publisher, saved: Option<ClusterId>) -> Result<Option<String>, Error> {
     let mut states = publisher.replica().watch();
-    drop(timeout(FORMAT_TIMEOUT, states.wait_for(|it| it.view.format_version() >= GATEWAYS)).await);
+    drop(timeout(FORMAT_TIMEOUT, states.wait_for(|it| it.view.supports(GATEWAYS))).await);
     let state = publisher.replica().read().await.map_err(|_| Error::Closed)?;
-    if state.format_version() < GATEWAYS {
+    if !state.supports(GATEWAYS) {
         return Ok(Some(Rejected::FormatNotEnabled.to_string()));
     }
     Ok(saved.filter(|it| *it != state.cluster()).map(|saved| {

@@ -53,7 +53,7 @@ impl Sessions {
                     }
                 }
                 for observation in &mut observations {
-                    observation.volume_missing &= state.format_version() >= MISSING_VOLUMES;
+                    observation.volume_missing &= state.supports(MISSING_VOLUMES);
                 }
                 if self.nodes.get(&node).is_none_or(|it| it.n_reports == 0) {
                     observations.retain(|it| state.changes_state(&node, it));
@@ -79,7 +79,7 @@ impl Sessions {
                 self.close_session(link, None);
             }
             FromAgent::Unassigned { unassigned: mut containers, inventory } => {
-                if state.format_version() < FOOTPRINTS {
+                if !state.supports(FOOTPRINTS) {
                     // Agents resend periodically, so footprints arrive once all servers support them.
                     for it in &mut containers {
                         it.footprint = None;
@@ -220,7 +220,7 @@ impl Sessions {
         let reason = seat.degraded_reason.clone().or_else(|| seat.stalled.then(stalled_reason));
         let Some(there) = state.node(node) else { return };
         let clock = seat.clock.as_ref().map_or(there.clock.as_ref(), NodeClock::wrong);
-        let clock = clock.cloned().filter(|_| state.format_version() >= CLOCKS);
+        let clock = clock.cloned().filter(|_| state.supports(CLOCKS));
         let logged = match &there.status {
             NodeStatus::Ready => None,
             NodeStatus::Degraded { reason } => Some(reason),

@@ -428,7 +428,7 @@ fn degrades_node_that_does_not_ack_assignments() {
 #[test]
 fn records_clock_skew_and_recovery_once() {
     let mut desk = Harness::new();
-    desk.apply(Command::RaiseFormatVersion { format_version: cluster::state::format_version::CLOCKS });
+    desk.apply(Command::RaiseFormatVersion { format_version: cluster::state::format_version::CLOCKS.since() });
     let link = desk.join(1);
     let mut see = |ahead_ms| {
         for _ in 0..5 {
@@ -455,8 +455,8 @@ fn records_orphan_footprints_once_format_allows() {
     let unknown =
         UnassignedContainer { instance, app, node, agent: Some(1), running: true, footprint: footprint.clone() };
     for (format_version, expect) in [
-        (cluster::state::format_version::FOOTPRINTS - 1, None),
-        (cluster::state::format_version::FOOTPRINTS, footprint),
+        (cluster::state::format_version::FOOTPRINTS.since() - 1, None),
+        (cluster::state::format_version::FOOTPRINTS.since(), footprint),
     ] {
         desk.apply(Command::RaiseFormatVersion { format_version });
         desk.receive(link, FromAgent::Unassigned { unassigned: vec![unknown.clone()], inventory: None });

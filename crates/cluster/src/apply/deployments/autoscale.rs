@@ -66,7 +66,7 @@ impl Applier<'_> {
             Target::Scaled(_, instances) => (&app?.current.spec, *instances),
             Target::Restart(_) | Target::Removed(_) => return None,
         };
-        let settings = spec.autoscale().filter(|_| self.state.format_version() >= AUTOSCALING)?;
+        let settings = spec.autoscale().filter(|_| self.state.supports(AUTOSCALING))?;
         let now = app.map_or(0, |it| running_count(it));
         let is_requested = instances > settings.min || instances > 0 && matches!(target, Target::Scaled(..));
         let count = if is_requested { settings.clamp(instances) } else { now };

@@ -57,7 +57,7 @@ impl Applier<'_> {
 
     /// Rejects a second instance of a service without replicas. One that an earlier release scaled up may keep its instances.
     pub(crate) fn check_service_instances(&self, targets: &Targets) -> Result<(), Rejected> {
-        if self.state.format_version() < MISSING_VOLUMES {
+        if !self.state.supports(MISSING_VOLUMES) {
             return Ok(());
         }
         let most = |spec: &AppSpec, instances: u32| spec.autoscale().map_or(instances, |it| it.max.max(instances));
@@ -79,7 +79,7 @@ impl Applier<'_> {
 
     /// Rejects a service that would start on data that another type or major version has written.
     pub(crate) fn check_backing_services(&self, targets: &Targets) -> Result<(), Rejected> {
-        if self.state.format_version() < BACKING_SERVICES {
+        if !self.state.supports(BACKING_SERVICES) {
             return Ok(());
         }
         let has_data = |spec: &AppSpec| spec.run.volumes.iter().any(|volume| matches!(volume, Volume::Persistent(_)));
@@ -99,7 +99,7 @@ impl Applier<'_> {
     /// Returns the service that wrote an app's data. Dropping the setting changes nothing while the image stays.
     fn service_of_data<'a>(&self, app: &'a App) -> Option<&'a str> {
         let current = &app.current.spec;
-        if self.state.format_version() < DROPPED_SETTINGS {
+        if !self.state.supports(DROPPED_SETTINGS) {
             return current.backing_service();
         }
         let newest_first = app.versions.values().rev().map(|version| &version.spec);

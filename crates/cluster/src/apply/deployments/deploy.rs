@@ -425,7 +425,7 @@ impl Applier<'_> {
             failures: imbl::OrdMap::new(),
             provenance,
             paused: None,
-            is_rollback: targets.is_rollback && self.state.format_version() >= GROUP_ROLLBACKS,
+            is_rollback: targets.is_rollback && self.state.supports(GROUP_ROLLBACKS),
             observes_until: None,
             predecessors: inherited.predecessors,
             rollback_conflict: None,
@@ -453,9 +453,7 @@ impl Applier<'_> {
         let turn: Vec<(AppId, bool, bool)> = turn.map(|(app, it)| (app.clone(), it.replaces, it.runs)).collect();
         deployment.open = turn.len() as u32;
         for (app, replaces, runs) in turn {
-            if let Some(change) =
-                deployment.changes.get_mut(&app).filter(|_| self.state.format_version() >= PHASE_TIMINGS)
-            {
+            if let Some(change) = deployment.changes.get_mut(&app).filter(|_| self.state.supports(PHASE_TIMINGS)) {
                 change.began = Some(self.now());
             }
             let is_removal = deployment.changes.get(&app).is_some_and(|change| change.to.is_none());

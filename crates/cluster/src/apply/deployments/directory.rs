@@ -32,7 +32,7 @@ impl Applier<'_> {
 
     /// Runs after the change, because only the deployment knows which definitions differ.
     fn check_ownership(&self, before: &State, request: &ApplyCommand) -> Result<(), Rejected> {
-        if self.state.format_version() < SEPARATE_ENVIRONMENTS {
+        if !self.state.supports(SEPARATE_ENVIRONMENTS) {
             return Ok(());
         }
         let changed = self.applied.events.iter().filter_map(|event| match event {
@@ -64,7 +64,7 @@ impl Applier<'_> {
         self.set_secrets(request.secrets.iter().filter_map(|it| Some((it.path.clone(), it.sealed.clone()?))))?;
         self.deploy_with(request.deploy.clone(), targets)?;
         for object in &request.prune {
-            if object.kind == ObjectKind::App && self.state.format_version() >= SAFE_PRUNING {
+            if object.kind == ObjectKind::App && self.state.supports(SAFE_PRUNING) {
                 // The app may stay or return, so its record lasts as long as the deployment.
                 self.pruned.insert(object.path.as_app());
             } else {
@@ -107,7 +107,7 @@ impl Applier<'_> {
         let pruned = request.prune.iter().filter(|it| it.kind == ObjectKind::App);
         let pruned: BTreeSet<AppId> = pruned.map(|it| it.path.as_app()).collect();
         let defined: BTreeSet<&AppId> = request.deploy.apps.iter().map(|it| &it.0.id).collect();
-        let removes_last = self.state.format_version() >= SAFE_PRUNING;
+        let removes_last = self.state.supports(SAFE_PRUNING);
         let mut targets = Targets { is_directory: true, removes_last, ..Targets::default() };
         let dropped = self.state.dropped_objects(request).into_iter().filter(|it| it.object.kind == ObjectKind::App);
         targets.dropped = dropped.map(|it| it.object.path.as_app()).collect();
@@ -135,7 +135,7 @@ impl Applier<'_> {
             let Some(content) = self.content_of(&object) else { continue };
             let was_owned = self.state.applied_record(&request.directory, &object).is_some_and(|it| it.owned);
             let is_foreign = || !self.state.foreign_records(request, &object).is_empty();
-            let adopts = request.adopt && !(self.state.format_version() >= SEPARATE_ENVIRONMENTS && is_foreign());
+            let adopts = request.adopt && !(self.state.supports(SEPARATE_ENVIRONMENTS) && is_foreign());
             let record = Arc::new(AppliedRecord {
                 directory: request.directory.clone(),
                 file: files.get(&object).copied().cloned().unwrap_or_default(),
@@ -187,7 +187,7 @@ impl Applier<'_> {
     /// Drops the records of the apps that an ended deployment has pruned for good.
     pub(crate) fn forget_pruned_apps(&mut self, deployment: &Deployment) {
         let is_undone = deployment.outcome.as_ref().and_then(VersionFailure::of) == Some(VersionFailure::RolledBack);
-        if self.state.format_version() < SAFE_PRUNING || is_undone {
+        if !self.state.supports(SAFE_PRUNING) || is_undone {
             return;
         }
         for (app, _) in deployment.changes.iter().filter(|(_, change)| change.to.is_none()) {

@@ -34,7 +34,7 @@ impl Applier<'_> {
         let Some(app) = self.state.live_app(&spec.id) else { return };
         let record = &app.current.spec.policy.preview;
         let lacks_record = spec.policy.preview == PreviewRecord::default() && *record != spec.policy.preview;
-        if lacks_record && self.state.format_version() >= DROPPED_SETTINGS {
+        if lacks_record && self.state.supports(DROPPED_SETTINGS) {
             spec.policy.preview = record.clone();
         }
     }
@@ -55,7 +55,7 @@ impl Applier<'_> {
             return;
         }
         let lost = Dropped::between(&before.spec, before.version, after, self.time());
-        if let Some(lost) = lost.filter(|_| self.state.format_version() >= DROPPED_SETTINGS) {
+        if let Some(lost) = lost.filter(|_| self.state.supports(DROPPED_SETTINGS)) {
             let earlier = app.dropped.as_deref().filter(|earlier| earlier.is_recent(lost.at)).cloned();
             let all = match earlier {
                 Some(earlier) => earlier.and(&lost),

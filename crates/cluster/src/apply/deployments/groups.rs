@@ -56,10 +56,12 @@ impl Applier<'_> {
         self.check_group(group)?;
         let scaled = |it: &AppSpec, instances: u32| {
             let product = (u128::from(instances) * u128::from(factor_ppm)).div_ceil(1_000_000);
-            let most = match self.state.format_version() {
-                SINGLE_INSTANCE_JOBS.. if it.policy.is_job() => 1,
-                MISSING_VOLUMES.. if it.backing_service().is_some() => instances,
-                _ => u32::MAX,
+            let most = if it.policy.is_job() && self.state.supports(SINGLE_INSTANCE_JOBS) {
+                1
+            } else if it.backing_service().is_some() && self.state.supports(MISSING_VOLUMES) {
+                instances
+            } else {
+                u32::MAX
             };
             u32::try_from(product).map_or(most, |it| it.min(most))
         };

@@ -13,7 +13,7 @@ use std::sync::Arc;
 impl Applier<'_> {
     /// Returns when `min_healthy_time` ends for all new instances of a deployment that waits for nothing else.
     pub(crate) fn min_live_ends(&self, id: DeploymentId) -> Option<ClusterTime> {
-        let deployment = self.state.deployment(id).filter(|_| self.state.format_version() >= HANDOVERS)?;
+        let deployment = self.state.deployment(id).filter(|_| self.state.supports(HANDOVERS))?;
         let mut ends = self.now();
         for (app, change) in deployment.changes.iter().filter(|(_, it)| !it.settled) {
             let app = self.state.live_app(app).filter(|it| it.deployment == Some(id) && it.is_rolling_out())?;
@@ -32,7 +32,7 @@ impl Applier<'_> {
         let changed = targets.apps.iter().filter(|it| it.spec().is_some() && self.is_change(it));
         let mut apps =
             changed.filter_map(|it| self.state.live_app(it.app())).filter(|it| it.deployment == Some(holder));
-        self.state.format_version() >= HANDOVERS
+        self.state.supports(HANDOVERS)
             && apps.any(|it| it.status_history.declined && rollout::own_port_conflict(self.state, it).is_some())
     }
 

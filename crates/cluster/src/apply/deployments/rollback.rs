@@ -56,8 +56,7 @@ impl Applier<'_> {
         let mut targets = Targets { undo: true, is_rollback: true, ..Targets::of(targets.collect()) };
         // A pruned app returns before its replacement goes.
         let mut restored = targets.apps.iter().filter_map(Target::spec).map(|spec| ObjectId::app(&spec.id));
-        targets.removes_last =
-            self.state.format_version() >= SAFE_PRUNING && restored.any(|app| self.state.is_pruned(&app));
+        targets.removes_last = self.state.supports(SAFE_PRUNING) && restored.any(|app| self.state.is_pruned(&app));
         let unchanged_since = |path: &PathId| {
             self.state
                 .groups

@@ -73,7 +73,7 @@ impl Applier<'_> {
         instance: &Instance,
         exit_code: Option<i64>,
     ) -> Option<FailureCode> {
-        if exit_code != Some(REFUSAL_EXIT_CODE) || self.state.format_version() < SERVICE_DATA {
+        if exit_code != Some(REFUSAL_EXIT_CODE) || !self.state.supports(SERVICE_DATA) {
             return None;
         }
         let spec = &app.versions.get(&instance.run)?.spec;
@@ -108,7 +108,7 @@ impl Applier<'_> {
 
     /// Returns the service whose data a definition would get.
     fn stored_service(&self, spec: &AppSpec) -> Option<&App> {
-        let app = self.state.apps.get(&spec.id).filter(|_| self.state.format_version() >= SERVICE_DATA)?;
+        let app = self.state.apps.get(&spec.id).filter(|_| self.state.supports(SERVICE_DATA))?;
         let current = &app.current.spec;
         (current.is_service_with_data() && current.backing_service() == spec.backing_service()).then_some(&**app)
     }

@@ -86,11 +86,10 @@ impl Applier<'_> {
         let runs = runs && (is_restart || !has_schedule && (replaces || was_idle));
         self.count_service_ports(before.as_deref(), Some(&next.spec));
         let id = next.spec.id.clone();
-        let format_version = self.state.format_version();
         let has_recovered =
-            format_version >= GROUP_ROLLBACKS && before.as_ref().is_some_and(|it| self.state.has_recovered(it));
+            self.state.supports(GROUP_ROLLBACKS) && before.as_ref().is_some_and(|it| self.state.has_recovered(it));
         // Runs missed while a job was suspended are not made up.
-        let resumed_at = (format_version >= JOB_GATES && was_idle && has_schedule).then(|| self.time());
+        let resumed_at = (self.state.supports(JOB_GATES) && was_idle && has_schedule).then(|| self.time());
         // Drop this reference first, or the change would copy the whole app.
         if before.map(drop).is_some() {
             self.change_app(&id, |app| {

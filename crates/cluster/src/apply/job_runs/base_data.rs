@@ -39,7 +39,7 @@ impl Applier<'_> {
     }
 
     fn protected_base<'a>(&self, environment: &'a Environment) -> Option<&'a PathId> {
-        let is_protected = self.state.format_version() >= PREVIEW_JOBS && !environment.allows_base_migration;
+        let is_protected = self.state.supports(PREVIEW_JOBS) && !environment.allows_base_migration;
         environment.base.as_ref().filter(|_| is_protected)
     }
 

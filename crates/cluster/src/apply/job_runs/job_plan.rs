@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 impl Applier<'_> {
     /// Fills in [`Targets::jobs`], and adds the jobs that have to run again.
     pub(crate) fn plan_jobs(&self, targets: &mut Targets) -> Result<(), Rejected> {
-        if self.state.format_version() < JOB_GATES || !targets.apps.iter().any(|it| self.involves_jobs(it)) {
+        if !self.state.supports(JOB_GATES) || !targets.apps.iter().any(|it| self.involves_jobs(it)) {
             return Ok(());
         }
         let mut plan = std::mem::take(&mut targets.jobs);
@@ -188,7 +188,7 @@ impl Applier<'_> {
 
     /// Returns the build source of the app whose release command a job runs, if the change defines that app.
     fn requested_build_source<'a>(&self, job: &AppId, targets: &'a Targets) -> Option<&'a str> {
-        let owner = job.release_owner().filter(|_| self.state.format_version() >= BUILD_SOURCES)?;
+        let owner = job.release_owner().filter(|_| self.state.supports(BUILD_SOURCES))?;
         targets.apps.iter().filter_map(Target::spec).find(|spec| spec.id == owner)?.build_source()
     }
 

@@ -3,6 +3,7 @@
 use crate::apply::Applier;
 use crate::apply::stored_text::StoredText;
 use crate::event::Event;
+use crate::state::State;
 use crate::state::format_version::JOB_GATES;
 use model::{
     App, AppId, DeploymentId, Goal, Instance, RunCause, RunEnd, RunOutcome, StopReason, Termination, TerminationKind,
@@ -152,9 +153,9 @@ pub(crate) fn attempt_result(
     app: &App,
     instance: &Instance,
     end: &Termination,
-    format_version: u32,
+    state: &State,
 ) -> Option<AttemptResult> {
-    if format_version >= JOB_GATES && end.kind == TerminationKind::NotStarted && can_never_start(&end.message) {
+    if state.supports(JOB_GATES) && end.kind == TerminationKind::NotStarted && can_never_start(&end.message) {
         return (app.is_job() && instance.goal == Goal::Run).then(|| AttemptResult::failed(end.message.clone()));
     }
     let by_itself = app.is_job() && instance.goal == Goal::Run;

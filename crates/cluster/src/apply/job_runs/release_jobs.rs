@@ -11,7 +11,7 @@ impl Applier<'_> {
     /// Adds the release job of every app that the change defines, and removes the jobs of apps that lose their release
     /// command. A job that the request supplies is replaced by the generated one. Calling it twice changes nothing.
     pub(crate) fn sync_release_jobs(&self, targets: &mut Targets) -> Result<(), Rejected> {
-        if self.state.format_version() < JOB_GATES || targets.apps.iter().all(Target::keeps_definition) {
+        if !self.state.supports(JOB_GATES) || targets.apps.iter().all(Target::keeps_definition) {
             return Ok(());
         }
         let requested: BTreeMap<&AppId, &Target> = targets.apps.iter().map(|it| (it.app(), it)).collect();

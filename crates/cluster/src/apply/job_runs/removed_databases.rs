@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 impl Applier<'_> {
     /// Marks the apps whose release commands may use a database that the change removes from their environment.
     pub(crate) fn mark_removed_databases(&self, targets: &mut Targets) {
-        if self.state.format_version() < GATEWAYS || self.state.environments.is_empty() {
+        if !self.state.supports(GATEWAYS) || self.state.environments.is_empty() {
             return;
         }
         let removed = targets.apps.iter().filter(|it| matches!(it, Target::Removed(_)));

@@ -33,7 +33,7 @@ impl Applier<'_> {
                 return Err(Rejected::Unadoptable { instance: it.seen.instance, why });
             }
         }
-        let tracks_volumes = self.state.format_version() >= MISSING_VOLUMES;
+        let tracks_volumes = self.state.supports(MISSING_VOLUMES);
         let is_catching_up = by == AdoptedBy::Restore;
         // A paused deployment would keep the app at the count that it had in the backup.
         let takes_over = is_catching_up && self.state.live_app(id).is_some_and(|it| it.deployment.is_some());
@@ -87,7 +87,7 @@ impl Applier<'_> {
                 .filter(runs)
                 .map(|holder| format!("its port {port} is in use by {holder}"))
         });
-        let volume_obstacle = if self.state.format_version() >= MISSING_VOLUMES {
+        let volume_obstacle = if self.state.supports(MISSING_VOLUMES) {
             self.volume_obstacle(id, it, unknown_since)
         } else {
             let place = it.reservation.and_then(|it| self.state.reservations.get(&it));
@@ -118,7 +118,7 @@ impl Applier<'_> {
         // An instance that was replaced while its node was unreachable may still run beside its successor.
         let mut most = last.and_then(|it| it.hints.instances).unwrap_or(u32::MAX);
         let is_single = newest.spec.backing_service().is_some() && !newest.spec.is_replicated();
-        if is_single && self.state.format_version() >= MISSING_VOLUMES {
+        if is_single && self.state.supports(MISSING_VOLUMES) {
             most = 1;
         }
         let (n, last) = (orphans().count(), last.map(|it| it.seen.instance));
@@ -139,7 +139,7 @@ impl Applier<'_> {
         let mut policy = newest.spec.policy.clone();
         // An import puts its snapshot into the assignment, not into the definition.
         let own_data = &app.current.spec.policy.settings.data_snapshot;
-        if self.state.format_version() >= MISSING_VOLUMES && policy.settings.data_snapshot != *own_data {
+        if self.state.supports(MISSING_VOLUMES) && policy.settings.data_snapshot != *own_data {
             policy.settings.data_snapshot = own_data.clone();
         }
         AppSpec { id: id.clone(), instances, run, policy }

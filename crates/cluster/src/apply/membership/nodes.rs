@@ -127,7 +127,7 @@ impl Applier<'_> {
             return Err(Rejected::NoChange);
         }
         let mut after = Node { status, consul_error, clock, ..Node::clone(&node) };
-        if self.state.format_version() >= CONDITIONS {
+        if self.state.supports(CONDITIONS) {
             let (time, before) = (self.time(), node.conditions());
             let had = |it: &NodeCondition| before.iter().any(|(kind, _)| kind == it);
             let since = |it| node.condition_since.get(&it).copied().filter(|_| had(&it)).unwrap_or(time);
@@ -186,7 +186,7 @@ impl Applier<'_> {
         self.delete_node(id);
         self.state.gateways.remove(&node.description.agent);
         self.state.approved_edges.remove(&node.description.agent);
-        if self.state.format_version() >= REVOCATIONS {
+        if self.state.supports(REVOCATIONS) {
             self.revoke(node.description.agent);
         }
         Ok(())

@@ -17,7 +17,7 @@ impl Applier<'_> {
     /// Returns the reason to record for a planned stop. Updates, drains and scaling stop instances on lost nodes first,
     /// on the assumption that they are dead.
     pub(crate) fn recorded_stop_reason(&self, instance: &Instance, reason: StopReason) -> StopReason {
-        let is_presumed_dead = self.state.format_version() >= REINSTATEMENTS
+        let is_presumed_dead = self.state.supports(REINSTATEMENTS)
             && matches!(reason, StopReason::Replaced | StopReason::Surplus | StopReason::Drained)
             && self.state.is_unreachable(instance)
             && instance.reservation.is_none()
@@ -27,7 +27,7 @@ impl Applier<'_> {
 
     /// Reviews the given-up instances of the apps that this entry has affected.
     pub(crate) fn review_lost_instances(&mut self) {
-        if self.state.format_version() < REINSTATEMENTS || self.state.is_restoring() {
+        if !self.state.supports(REINSTATEMENTS) || self.state.is_restoring() {
             return;
         }
         let state = &*self.state;

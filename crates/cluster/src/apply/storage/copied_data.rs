@@ -17,7 +17,7 @@ use std::sync::Arc;
 impl Applier<'_> {
     /// Returns the environments with a base that a change touches, each with the data that it has copied by then.
     pub(crate) fn environments_after(&self, targets: &Targets) -> Vec<Environment> {
-        if self.state.format_version() < COPIED_DATA || self.state.environments.is_empty() {
+        if !self.state.supports(COPIED_DATA) || self.state.environments.is_empty() {
             return Vec::new();
         }
         let touched = targets.apps.iter().filter_map(|target| self.state.environment_of(&PathId::from(target.app())));

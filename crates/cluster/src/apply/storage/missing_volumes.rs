@@ -37,8 +37,7 @@ impl Applier<'_> {
     pub(crate) fn lose_volume(&mut self, id: InstanceId) {
         let Some(volume) = self.state.reservations.get(&id).map(Arc::clone) else { return };
         self.lose_moving_volume(&volume);
-        let Some(app) = self.state.live_app(&volume.app).filter(|_| self.state.format_version() >= MISSING_VOLUMES)
-        else {
+        let Some(app) = self.state.live_app(&volume.app).filter(|_| self.state.supports(MISSING_VOLUMES)) else {
             return;
         };
         // The import loads another volume instead.
@@ -120,7 +119,7 @@ impl Applier<'_> {
     /// Rejects the replacement of a volume whose instance may still be running, since both would accept writes.
     pub(crate) fn check_no_writer(&self, volumes: &[Arc<Reservation>]) -> Result<(), Rejected> {
         match volumes.iter().find(|it| !it.is_standby && self.state.unreachable_writer(it).is_some()) {
-            Some(volume) if self.state.format_version() >= MISSING_VOLUMES => {
+            Some(volume) if self.state.supports(MISSING_VOLUMES) => {
                 Err(Rejected::WriterMayRun { app: volume.app.clone(), node: volume.node.clone() })
             }
             _ => Ok(()),
@@ -129,7 +128,7 @@ impl Applier<'_> {
 
     /// Finds the new apps that take the place of an app with data. Call it before the targets are applied.
     pub(crate) fn predecessors(&self, targets: &Targets) -> Vec<Predecessor> {
-        if self.state.format_version() < MISSING_VOLUMES || targets.is_adoption || targets.undo {
+        if !self.state.supports(MISSING_VOLUMES) || targets.is_adoption || targets.undo {
             return Vec::new();
         }
         let is_new = |spec: &&AppSpec| {

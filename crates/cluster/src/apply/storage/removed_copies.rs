@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 impl Applier<'_> {
     /// Blocks the originals of the apps with data that the change removes from an environment.
     pub(crate) fn block_originals(&self, targets: &mut Targets) {
-        if self.state.format_version() < GATEWAYS || self.state.environments.is_empty() {
+        if !self.state.supports(GATEWAYS) || self.state.environments.is_empty() {
             return;
         }
         let removed = targets.apps.iter().filter(|it| matches!(it, Target::Removed(_)));

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 impl Applier<'_> {
     /// Checks that no definition leaves data behind, even if its app is being deleted, and that larger volumes fit.
     pub(crate) fn check_persistent_volumes(&self, targets: &Targets) -> Result<(), Rejected> {
-        let may_resize = self.state.format_version() >= VOLUME_MOVES;
+        let may_resize = self.state.supports(VOLUME_MOVES);
         let mut growth: BTreeMap<&NodeId, u64> = BTreeMap::new();
         for spec in targets.apps.iter().filter_map(Target::spec) {
             let Some(app) = self.state.apps.get(&spec.id).filter(|app| !app.reservations.is_empty()) else { continue };
@@ -49,7 +49,7 @@ impl Applier<'_> {
 
     /// Makes each of the app's volumes reserve the size that its definition has now.
     pub(crate) fn resize_volumes(&mut self, id: &AppId) {
-        let Some(app) = self.state.apps.get(id).filter(|_| self.state.format_version() >= VOLUME_MOVES) else { return };
+        let Some(app) = self.state.apps.get(id).filter(|_| self.state.supports(VOLUME_MOVES)) else { return };
         let Some(bytes) = app.volume_definition().map(AppSpec::volume_bytes) else { return };
         let resized = self.state.volumes_with_disk(app).filter(|volume| volume.disk_bytes != bytes);
         for volume in resized.map(|volume| volume.id).collect::<Vec<InstanceId>>() {

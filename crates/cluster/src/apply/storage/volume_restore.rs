@@ -109,7 +109,7 @@ impl Applier<'_> {
             let bytes = app.current.spec.volume_bytes();
             if !volumes.is_empty() && self.check_disk(&volumes, &[], bytes).is_ok() {
                 self.attach(volumes, id, bytes);
-            } else if self.state.format_version() >= MISSING_VOLUMES {
+            } else if self.state.supports(MISSING_VOLUMES) {
                 // Without disk space they stay retained, and the app waits.
                 for (volume, _) in volumes.iter().filter(|it| it.1.is_active()) {
                     self.await_volume(id, volume, MissingCause::Redefined);

@@ -20,7 +20,7 @@ const AWAITED_RETENTION_MS: u64 = 24 * 60 * 60 * 1000;
 
 impl Applier<'_> {
     pub(crate) fn change_volumes(&mut self, change: VolumeChange) -> Result<(), Rejected> {
-        if self.state.format_version() < VOLUMES {
+        if !self.state.supports(VOLUMES) {
             return Err(Rejected::FormatNotEnabled);
         }
         if self.state.is_restoring() {
@@ -45,7 +45,7 @@ impl Applier<'_> {
 
     /// Updates the volume roles, replicas, sizes, imports and moves of the apps that this entry changed.
     pub(crate) fn update_volumes(&mut self) {
-        if self.state.format_version() < VOLUMES {
+        if !self.state.supports(VOLUMES) {
             return;
         }
         let has_volumes = |id: &&AppId| {
@@ -66,7 +66,7 @@ impl Applier<'_> {
 
     /// Makes [`Self::update_volumes`] visit every app with a volume.
     pub(crate) fn touch_apps_with_volumes(&mut self) {
-        if self.state.format_version() >= VOLUMES {
+        if self.state.supports(VOLUMES) {
             self.touched.extend(self.state.reservations.values().map(|it| it.app.clone()));
         }
     }
@@ -106,7 +106,7 @@ impl Applier<'_> {
 
     /// Retains the volumes of an app that is removed.
     pub(crate) fn release_volumes(&mut self, app: &App) {
-        if self.state.format_version() < VOLUMES {
+        if !self.state.supports(VOLUMES) {
             for volume in &app.reservations {
                 self.mark_reservation_for_deletion(*volume);
             }

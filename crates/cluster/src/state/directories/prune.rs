@@ -51,7 +51,7 @@ impl State {
         let defined: BTreeSet<ObjectId> = request.objects().collect();
         let dropped = self.applied_from(&request.directory).filter(|it| !defined.contains(it.0));
         let dropped: Vec<_> = dropped.filter(|it| !self.is_being_pruned(it.0)).collect();
-        let is_strict = self.format_version() >= SAFE_PRUNING;
+        let is_strict = self.supports(SAFE_PRUNING);
         let files = request.files.iter().map(|(file, _)| (file.name.as_str(), file.project.as_ref()));
         let projects: Projects<'_> = files.filter(|(_, project)| is_strict || project.is_some()).collect();
         let replaced = replaced_projects(&projects, dropped.iter().map(|it| it.1));
@@ -78,7 +78,7 @@ impl State {
 
     /// Returns whether a rollback could still bring a pruned app back.
     fn is_being_pruned(&self, object: &ObjectId) -> bool {
-        self.format_version() >= SAFE_PRUNING
+        self.supports(SAFE_PRUNING)
             && self.is_pruned(object)
             && self.active_deployments().any(|it| it.changes.contains_key(&object.path.as_app()))
     }

@@ -88,7 +88,7 @@ impl<'a> Reference<'a> {
 impl State {
     /// Returns the cluster's support for service names, or `None` if no gateway provides them.
     pub(crate) fn name_support(&self) -> Option<NameSupport<'_>> {
-        if self.format_version() < GATEWAYS || self.gateways.values().all(|it| it.names == NameMode::Off) {
+        if !self.supports(GATEWAYS) || self.gateways.values().all(|it| it.names == NameMode::Off) {
             return None;
         }
         let has_names = |agent| self.gateways.get(&agent).is_some_and(|it| it.names != NameMode::Off);
@@ -163,7 +163,7 @@ impl State {
         // A path that starts above the base, such as `shop/db`, also leads to the nearest copy.
         let layers: Vec<&PathId> = scope.environment.iter().chain(&scope.bases).collect();
         let layer = layers.iter().position(|layer| layer.contains(found.id.as_str()));
-        let Some(layer) = layer.filter(|_| self.format_version() >= COPIED_DATA) else { return Some(found) };
+        let Some(layer) = layer.filter(|_| self.supports(COPIED_DATA)) else { return Some(found) };
         let mut copies =
             layers[..layer].iter().filter_map(|to| rebase_path(&PathId::from(&found.id), layers[layer], to));
         copies.find_map(there).or(Some(found))

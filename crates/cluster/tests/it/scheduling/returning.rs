@@ -112,7 +112,7 @@ fn last_healthy_instance_survives_a_loss_at_any_point_of_any_change() {
     ];
     let after = |inactive_ms| Unreachable::After { inactive_ms, expunge_ms: inactive_ms };
     for (format_version, unreachable) in [
-        (REINSTATEMENTS - 1, after(0)),
+        (REINSTATEMENTS.since() - 1, after(0)),
         (FORMAT_VERSION, after(0)),
         (FORMAT_VERSION, after(300_000)),
         (FORMAT_VERSION, Unreachable::Disabled),
