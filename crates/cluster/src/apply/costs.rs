@@ -15,7 +15,7 @@ impl Applier<'_> {
     /// Reports growth beyond an enforced budget. Rollbacks are exempt, because they are how users recover.
     pub(super) fn check_budgets(&self, targets: &Targets, all: &mut Vec<PolicyViolation>) {
         let mut enforced = self.state.budgets().filter(|(_, it)| it.enforce).peekable();
-        if targets.is_rollback || enforced.peek().is_none() {
+        if targets.cause.is_rollback() || enforced.peek().is_none() {
             return;
         }
         let changed = targets.apps.iter().filter_map(|target| {

@@ -1,7 +1,7 @@
 //! Creates, suspends and removes environments, and resolves the service addresses that definitions reference.
 
 use super::Applier;
-use crate::apply::targets::{Target, Targets};
+use crate::apply::targets::{Cause, Target, Targets};
 use crate::command::{DeployCommand, Rejected};
 use crate::event::Event;
 use crate::state::format_version::{ADDRESSES, GATEWAYS, PROJECT_PREVIEWS, SUSPENSIONS};
@@ -78,10 +78,10 @@ impl Applier<'_> {
         // A deployment lets the caller wait for the woken apps.
         let waking = asleep.iter().filter_map(|it| self.state.app(it)).filter(|it| it.is_waking());
         let waking: Vec<Target> = waking.map(|it| Target::Scaled(it.id.clone(), it.instance_count())).collect();
-        let is_deploy_request = !waking.is_empty();
+        let cause = if waking.is_empty() { Cause::Change } else { Cause::Request };
         apps.extend(waking);
         if !apps.is_empty() {
-            self.deploy(Targets { is_deploy_request, ..Targets::of(apps) }, force)?;
+            self.deploy(Targets { cause, ..Targets::of(apps) }, force)?;
         }
         self.change_suspension(path, |rest| Suspension { awake: BTreeMap::new(), ..rest });
         Ok(())
@@ -271,8 +271,7 @@ impl Applier<'_> {
             return Err(Rejected::NoEnvironment { path: path.clone() });
         }
         self.check_lock(path)?;
-        // A pin prevents changes, not the removal of the environment.
-        let targets = Targets { repins: true, ..self.removal_targets(path) };
+        let targets = Targets { cause: Cause::EnvironmentEnd, ..self.removal_targets(path) };
         if targets.apps.is_empty() && targets.groups.is_empty() {
             self.applied.deployment = self.state.apps_in(path).find_map(|it| it.deployment);
         } else {

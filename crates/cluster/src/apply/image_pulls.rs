@@ -71,7 +71,7 @@ impl Applier<'_> {
     /// Returns whether the change deploys an app for which `holder` cannot get the image.
     pub(super) fn fixes_missing_image(&self, holder: DeploymentId, targets: &Targets) -> bool {
         let is_deployed =
-            |target: &&Target| target.spec().is_some() && (targets.is_deploy_request || self.is_change(target));
+            |target: &&Target| target.spec().is_some() && (targets.cause.is_deploy_request() || self.is_change(target));
         let mut apps = targets.apps.iter().filter(is_deployed).filter_map(|target| self.state.live_app(target.app()));
         apps.any(|app| app.deployment == Some(holder) && self.state.lacks_image(app, self.now()))
     }

@@ -4,7 +4,7 @@
 //! recovers from failures. `docs/how-to/locks.md` lists the effect on each command.
 
 use super::Applier;
-use crate::apply::targets::{Target, Targets};
+use crate::apply::targets::{Cause, Target, Targets};
 use crate::command::{LockConflict, Principal, Rejected};
 use crate::event::Event;
 use model::{
@@ -51,7 +51,7 @@ impl Applier<'_> {
         pin: Option<&LockOptions>,
         force: bool,
     ) -> Result<(), Rejected> {
-        let mut targets = Targets { repins: pin.is_some(), is_rollback: true, ..Targets::default() };
+        let mut targets = Targets { cause: Cause::Rollback { repins: pin.is_some() }, ..Targets::default() };
         for (id, version) in apps {
             let app = self.live_app(id)?;
             let missing = || Rejected::NoAppVersion { app: id.clone(), version: *version };
@@ -130,7 +130,7 @@ impl Applier<'_> {
             let stands_in_the_way = |it: &&Arc<Lock>| match it.pinned {
                 Some(_) => {
                     self.is_user_command()
-                        && !targets.repins
+                        && !targets.cause.overrides_pins()
                         && self.redefines(target)
                         && !self.is_pin_void(target.app())
                 }

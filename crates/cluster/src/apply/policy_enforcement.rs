@@ -74,7 +74,7 @@ impl Applier<'_> {
             let before = total(&shares);
             // Pruned apps stay if their deployment fails, so they make room only in a group that is within its quota.
             let frees_share =
-                !targets.removes_last || policy.quota.exceeded(&QuotaUsage::default(), &before).is_empty();
+                !targets.cause.removes_last() || policy.quota.exceeded(&QuotaUsage::default(), &before).is_empty();
             for (app, target) in covered {
                 match target {
                     Target::Spec(spec, _) => {

@@ -1,7 +1,7 @@
 //! Sets and removes secrets.
 
 use super::Applier;
-use crate::apply::targets::{Target, Targets};
+use crate::apply::targets::{Cause, Target, Targets};
 use crate::command::{Principal, Rejected};
 use crate::event::Event;
 use crate::state::format_version::{GATEWAYS, PROJECT_PREVIEWS, TAKEOVERS};
@@ -48,7 +48,9 @@ impl Applier<'_> {
             self.new_version()
         } else {
             let mut targets = Targets::of(users.iter().cloned().map(Target::Restart).collect());
-            targets.fixes_secret = self.state.changed_secrets.contains(&path);
+            if self.state.changed_secrets.contains(&path) {
+                targets.cause = Cause::SecretRepair;
+            }
             // The new value may be the fix for a failing deployment, but an interrupted rotation could lose the password.
             targets.options.takes_over = !is_rotation && self.state.supports(TAKEOVERS);
             // A job gets the new value for its next run, and does not run now.
@@ -138,7 +140,7 @@ impl Applier<'_> {
 
     /// Rejects a change that would start instances with a secret's value from a backup.
     pub(super) fn check_changed_secrets(&self, targets: &Targets) -> Result<(), Rejected> {
-        if self.state.changed_secrets.is_empty() || targets.fixes_secret {
+        if self.state.changed_secrets.is_empty() || targets.cause == Cause::SecretRepair {
             return Ok(());
         }
         for target in &targets.apps {
@@ -172,7 +174,7 @@ impl Applier<'_> {
             let users = routes.iter().filter_map(|route| route.options()?.users_secret());
             for path in spec.run.secrets.values().chain(certificates).chain(users) {
                 if !self.state.secrets.contains_key(path)
-                    && !targets.is_catching_up
+                    && !targets.cause.is_catching_up()
                     && !self.state.changed_secrets.contains(path)
                 {
                     return Err(Rejected::SecretMissing { app: spec.id.clone(), path: path.clone() });

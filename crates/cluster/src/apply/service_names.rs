@@ -21,7 +21,7 @@ impl Applier<'_> {
         let requested: BTreeSet<&AppId> = targets.apps.iter().filter_map(Target::spec).map(|it| &it.id).collect();
         let exists = |app: &AppId| requested.contains(app) || self.state.live_app(app).is_some();
         // Going back to an earlier definition, or changing an app that already runs this way, must stay possible.
-        let is_forced = targets.undo || targets.is_rollback || targets.is_adoption || targets.is_catching_up;
+        let is_forced = targets.cause.has_run_before();
         let mut problems = Vec::new();
         for spec in targets.apps.iter().filter_map(Target::spec).filter(|it| it.instances > 0) {
             let Some(need) = need(spec, &exists) else { continue };

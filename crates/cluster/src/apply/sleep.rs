@@ -93,14 +93,14 @@ impl Applier<'_> {
     /// Wakes the apps that a request scales to the count that they already have, so that its deployment finds them
     /// short of instances.
     pub(super) fn wake_scaled(&mut self, targets: &Targets) {
-        let wakes = |it: &&Target| targets.is_deploy_request && self.starts_sleeper(it) && !self.is_change(it);
+        let wakes = |it: &&Target| targets.cause.is_deploy_request() && self.starts_sleeper(it) && !self.is_change(it);
         let apps: Vec<AppId> = targets.apps.iter().filter(wakes).map(|it| it.app().clone()).collect();
         self.wake(apps);
     }
 
     /// Rejects a new `autoscale.min: 0` for an app that no request can reach.
     pub(super) fn check_wakeable(&self, targets: &Targets) -> Result<(), Rejected> {
-        if targets.undo || targets.is_rollback || targets.is_adoption || targets.is_catching_up {
+        if targets.cause.has_run_before() {
             return Ok(());
         }
         for spec in targets.apps.iter().filter_map(Target::spec).filter(|it| it.sleep_after_ms().is_some()) {

@@ -45,7 +45,7 @@ impl Applier<'_> {
     /// Checks that the caller may use the uploaded images that are new to their apps.
     pub(super) fn admit_images(&mut self, targets: &Targets) -> Result<(), Rejected> {
         // After a restore, adopted apps may run images that their holders have yet to report.
-        if !self.state.supports(STORED_IMAGES) || targets.is_adoption {
+        if !self.state.supports(STORED_IMAGES) || targets.cause.is_adoption() {
             return Ok(());
         }
         for spec in targets.apps.iter().filter_map(Target::spec) {

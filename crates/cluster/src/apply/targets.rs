@@ -35,34 +35,87 @@ impl Target {
     }
 }
 
+/// Why a deployment starts, which decides the rules that apply to it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Cause {
+    /// A change without special rules, such as a `/v2` write, scaling, a restart or a removal.
+    #[default]
+    Change,
+    /// A deploy request, or a request to start sleeping apps.
+    Request,
+    /// A deploy request for a directory, of whose apps a running deployment may cover only some.
+    Directory { removes_last: bool },
+    /// A user restores earlier versions. With `repins`, the apps are pinned again.
+    Rollback { repins: bool },
+    /// Another deployment is undone. This one is not rolled back if it fails too.
+    Undo { removes_last: bool },
+    /// An environment is removed.
+    EnvironmentEnd,
+    /// A secret gets a value again after a restore, which need not wait for the app's other secrets.
+    SecretRepair,
+    /// A user adopts running containers.
+    Adoption,
+    /// A restored cluster records what already runs, even if it is locked or uses a secret that the backup lacks. With
+    /// `supersedes`, this replaces the deployment that the app had in the backup.
+    CatchUp { supersedes: bool },
+}
+
+impl Cause {
+    /// Returns whether the deployment succeeds only when all apps reach their desired state, including unchanged ones.
+    pub(crate) const fn is_deploy_request(self) -> bool {
+        matches!(self, Self::Request | Self::Directory { .. } | Self::CatchUp { supersedes: true })
+    }
+
+    pub(crate) const fn is_directory(self) -> bool {
+        matches!(self, Self::Directory { .. })
+    }
+
+    pub(crate) const fn is_undo(self) -> bool {
+        matches!(self, Self::Undo { .. })
+    }
+
+    /// Returns whether earlier definitions are restored, so that jobs that already succeeded for them do not run again.
+    pub(crate) const fn is_rollback(self) -> bool {
+        matches!(self, Self::Rollback { .. } | Self::Undo { .. })
+    }
+
+    /// Returns whether the definitions are those of running containers, so that the rules that protect an app's data
+    /// do not apply.
+    pub(crate) const fn is_adoption(self) -> bool {
+        matches!(self, Self::Adoption | Self::CatchUp { .. })
+    }
+
+    pub(crate) const fn is_catching_up(self) -> bool {
+        matches!(self, Self::CatchUp { .. })
+    }
+
+    /// Returns whether the definitions have run before, so that they skip canaries and the checks for new ones.
+    pub(crate) const fn has_run_before(self) -> bool {
+        self.is_rollback() || self.is_adoption()
+    }
+
+    /// Returns whether a pin lets the change pass. A pin prevents changes, not the removal of an environment.
+    pub(crate) const fn overrides_pins(self) -> bool {
+        matches!(self, Self::Rollback { repins: true } | Self::EnvironmentEnd)
+    }
+
+    /// Returns whether removed apps keep running until all other changes are done, where they can.
+    pub(crate) const fn removes_last(self) -> bool {
+        matches!(self, Self::Directory { removes_last: true } | Self::Undo { removes_last: true })
+    }
+}
+
 /// A deployment's targets for apps and groups.
 #[derive(Default)]
 pub(crate) struct Targets {
+    pub(crate) cause: Cause,
     pub(crate) apps: Vec<Target>,
     /// `None` removes the group.
     pub(crate) groups: Vec<(PathId, Option<GroupSpec>)>,
-    /// This undoes another deployment, and is not rolled back if it fails too.
-    pub(crate) undo: bool,
-    /// The deployment succeeds only when all apps reach their desired state, including unchanged ones.
-    pub(crate) is_deploy_request: bool,
     pub(crate) options: DeploymentOptions,
-    /// The app is pinned again, so its existing pin does not block the change.
-    pub(crate) repins: bool,
-    /// This restores earlier definitions, so jobs that already succeeded for them do not run again.
-    pub(crate) is_rollback: bool,
-    /// The apps come from a directory, of which a running deployment may cover only some.
-    pub(crate) is_directory: bool,
-    /// Removed apps keep running until all other changes are done, where they can.
-    pub(crate) removes_last: bool,
     /// Apps that get new instances even if their definition is the same, because a secret has a new value.
     pub(crate) renewed: BTreeSet<AppId>,
     pub(crate) jobs: JobPlan,
-    /// The definitions are those of running containers, so the rules that protect an app's data do not apply.
-    pub(crate) is_adoption: bool,
-    /// A restored cluster records what already runs, even if it is locked or uses a secret that the backup lacks.
-    pub(crate) is_catching_up: bool,
-    /// The change gives a secret a value again after a restore, and need not wait for the app's other secrets.
-    pub(crate) fixes_secret: bool,
     /// Apps that the directory no longer defines, whether or not they are removed.
     pub(crate) dropped: Vec<AppId>,
 }
@@ -70,11 +123,6 @@ pub(crate) struct Targets {
 impl Targets {
     pub(crate) fn of(apps: Vec<Target>) -> Self {
         Self { apps, ..Self::default() }
-    }
-
-    /// Returns whether the definitions have run before, so that they need no canary.
-    pub(crate) const fn skips_canaries(&self) -> bool {
-        self.is_rollback || self.is_adoption || self.is_catching_up
     }
 
     /// Changes the definition that an app has after the deployment. `current` is its stored definition.

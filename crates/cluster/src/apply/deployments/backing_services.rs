@@ -47,7 +47,7 @@ impl Applier<'_> {
         for target in &mut targets.apps {
             if let Target::Spec(spec, run) = target
                 && run.take_if(|it| *it < self.state.last_rotation(spec)).is_some()
-                && targets.undo
+                && targets.cause.is_undo()
             {
                 // The rollback may undo the rotation's own deployment, before it has replaced every instance.
                 targets.renewed.insert(spec.id.clone());

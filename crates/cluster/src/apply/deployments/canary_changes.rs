@@ -10,7 +10,7 @@ use std::sync::Arc;
 impl Applier<'_> {
     /// Rejects an update whose canary nothing could judge.
     pub(super) fn check_canaries(&self, targets: &Targets) -> Result<(), Rejected> {
-        if !self.state.gateways.is_empty() || targets.skips_canaries() {
+        if !self.state.gateways.is_empty() || targets.cause.has_run_before() {
             return Ok(());
         }
         for spec in targets.apps.iter().filter_map(Target::spec).filter(|it| self.state.canary_policy(it).is_some()) {

@@ -3,7 +3,7 @@
 use super::takeover;
 use super::versions::held_at;
 use crate::apply::Applier;
-use crate::apply::targets::{Target, Targets};
+use crate::apply::targets::{Cause, Target, Targets};
 use crate::command::{DeploymentOptions, Expect, Rejected, Scaling};
 use crate::event::Event;
 use crate::state::format_version::{GROUP_ROLLBACKS, PHASE_TIMINGS};
@@ -48,8 +48,9 @@ impl Applier<'_> {
         let targets = apps.iter().map(|it| Target::Scaled(it.app.clone(), it.instances)).collect();
         let targets = Targets::of(targets);
         // The deployment waits for the apps that it wakes, even if their counts are unchanged.
-        let is_deploy_request = !apps.is_empty() && targets.apps.iter().all(|it| self.starts_sleeper(it));
-        self.deploy(Targets { is_deploy_request, ..targets }, force)
+        let only_wakes = !apps.is_empty() && targets.apps.iter().all(|it| self.starts_sleeper(it));
+        let cause = if only_wakes { Cause::Request } else { Cause::Change };
+        self.deploy(Targets { cause, ..targets }, force)
     }
 
     pub(crate) fn restart_app(&mut self, app: &AppId, force: bool) -> Result<(), Rejected> {
@@ -84,7 +85,7 @@ impl Applier<'_> {
     pub(crate) fn deploy(&mut self, mut targets: Targets, force: bool) -> Result<(), Rejected> {
         self.keep_service_ports(&mut targets);
         self.keep_digests(&mut targets);
-        if !targets.is_adoption {
+        if !targets.cause.is_adoption() {
             self.keep_service_templates(&mut targets);
         }
         self.skip_rotated_runs(&mut targets);
@@ -100,7 +101,7 @@ impl Applier<'_> {
         self.check_removed_databases(&targets)?;
         self.check_base_data(&environments, &targets)?;
         self.check_paths(&targets)?;
-        if !targets.is_adoption {
+        if !targets.cause.is_adoption() {
             self.check_backing_services(&targets)?;
             self.check_service_data(&targets)?;
             self.check_shared_volumes(&targets)?;
@@ -119,14 +120,14 @@ impl Applier<'_> {
         self.check_service_ports(&targets)?;
         self.check_canaries(&targets)?;
         self.check_wakeable(&targets)?;
-        if !targets.is_catching_up {
+        if !targets.cause.is_catching_up() {
             self.check_locks(&targets)?;
         }
         if self.scale_canaries(&targets) {
             return Ok(());
         }
         let held = targets.apps.iter().filter_map(|it| Some((it, self.state.apps.get(it.app())?.deployment?)));
-        let matters = |it: &Target| targets.is_deploy_request || self.is_change(it);
+        let matters = |it: &Target| targets.cause.is_deploy_request() || self.is_change(it);
         let holders: BTreeSet<DeploymentId> = held.filter(|it| matters(it.0)).map(|it| it.1).collect();
         let taken = holders.iter().filter(|it| self.may_take_over(**it, &targets));
         let taken: BTreeMap<DeploymentId, _> =
@@ -154,7 +155,7 @@ impl Applier<'_> {
             inherited.target_versions.extend(self.target_versions_of(holder));
         }
         let steps = self.steps(&targets, &inherited.changes)?;
-        if !targets.is_adoption {
+        if !targets.cause.is_adoption() {
             self.check_sharer_order(&targets, &steps)?;
         }
         self.end_void_pins(&targets);
@@ -328,14 +329,14 @@ impl Applier<'_> {
     ) {
         let version = self.new_version();
         let predecessors = self.predecessors(&targets);
-        let (is_adoption, skips_canaries) = (targets.is_adoption, targets.skips_canaries());
+        let cause = targets.cause;
         let deferred = self.deferred_removals(&targets);
         self.hold_routes(&deferred, &targets.apps);
         let DeploymentOptions { deadline_ms, rolls_back, provenance, takes_over: _ } = targets.options;
         let provenance = Arc::new(Provenance { by: self.principal.requester(), ..provenance });
         let arrival = VersionOrigin { deployment: id, provenance: Arc::clone(&provenance), failed: None };
         let aims = inherited.target_versions;
-        let (undo, mut groups) = (targets.undo, targets.groups);
+        let mut groups = targets.groups;
         let unmade = |(path, spec): &(PathId, Option<GroupSpec>)| {
             *spec == Some(GroupSpec::default()) && self.state.group(path).is_none() && self.state.has_group(path)
         };
@@ -351,18 +352,18 @@ impl Applier<'_> {
             {
                 *run = Some(version);
             }
-            let insists = targets.is_deploy_request && !inherited.changes.iter().any(|(app, _)| app == target.app());
+            let insists = cause.is_deploy_request() && !inherited.changes.iter().any(|(app, _)| app == target.app());
             let app = (insists && !targets.jobs.runs.contains_key(target.app())).then(|| target.app().clone());
             let changed = self.retarget(target, &arrival, version, &aims);
             changes.extend(changed.or_else(|| self.redeploy(&app?, &arrival)));
         }
         self.withdraw_canaries(&inherited.changes, &mut changes);
-        if !skips_canaries {
+        if !cause.has_run_before() {
             self.plan_canaries(&mut changes);
         }
         for (app, change) in &mut changes {
             // Rerunning a job's previous version would not undo its effects.
-            change.runs = targets.jobs.runs.get(app).copied().unwrap_or(change.runs && !undo);
+            change.runs = targets.jobs.runs.get(app).copied().unwrap_or(change.runs && !cause.is_undo());
             if let Some(jobs) = targets.jobs.awaited.get(app) {
                 change.awaits_jobs = targets.jobs.unblocks(app);
                 self.block(app, jobs, change.awaits_jobs);
@@ -370,7 +371,7 @@ impl Applier<'_> {
         }
         let changed = !changes.is_empty();
         self.await_predecessors(predecessors);
-        for (app, _) in changes.iter().filter(|(_, it)| it.from.is_none() && !is_adoption) {
+        for (app, _) in changes.iter().filter(|(_, it)| it.from.is_none() && !cause.is_adoption()) {
             self.await_unclaimed_volumes(app);
         }
         self.note_new_volumes(&changes);
@@ -419,13 +420,13 @@ impl Applier<'_> {
             progress_at: self.now(),
             deadline_ms,
             live_ms,
-            rolls_back: rolls_back && !undo,
+            rolls_back: rolls_back && !cause.is_undo(),
             outcome: None,
             ended_at: None,
             failures: imbl::OrdMap::new(),
             provenance,
             paused: None,
-            is_rollback: targets.is_rollback && self.state.supports(GROUP_ROLLBACKS),
+            is_rollback: cause.is_rollback() && self.state.supports(GROUP_ROLLBACKS),
             observes_until: None,
             predecessors: inherited.predecessors,
             rollback_conflict: None,

@@ -5,7 +5,7 @@
 //! that deployment.
 
 use crate::apply::Applier;
-use crate::apply::targets::{Target, Targets};
+use crate::apply::targets::{Cause, Target, Targets};
 use crate::command::{DeployCommand, Rejected};
 use crate::scheduling::rollout;
 use crate::state::State;
@@ -19,10 +19,10 @@ impl Applier<'_> {
         request: DeployCommand,
         groups: Vec<(PathId, Option<GroupSpec>)>,
     ) -> Result<(), Rejected> {
-        self.deploy_with(request, Targets { groups, ..Targets::default() })
+        self.deploy_with(request, Targets { cause: Cause::Request, groups, ..Targets::default() })
     }
 
-    /// Deploys the requested apps together with other targets.
+    /// Deploys the requested apps together with other targets, which also give the cause.
     pub(super) fn deploy_with(&mut self, mut request: DeployCommand, others: Targets) -> Result<(), Rejected> {
         let password_events = self.add_passwords(std::mem::take(&mut request.passwords))?;
         self.deploy_requested_apps(request, others)?;
@@ -45,11 +45,11 @@ impl Applier<'_> {
             self.check_expectation(&spec.id, *expect)?;
         }
         let defined: Vec<_> = apps.iter().map(|(spec, _)| spec.id.clone()).collect();
-        let mut targets = Targets { options, is_deploy_request: true, ..others };
+        let mut targets = Targets { options, ..others };
         targets.apps.extend(apps.into_iter().map(|(spec, _)| Target::Spec(Box::new(spec), None)));
         // Normalize first, or a repeated request would differ from the stored definitions.
         self.keep_service_ports(&mut targets);
-        if targets.is_directory {
+        if targets.cause.is_directory() {
             self.keep_digests(&mut targets);
         }
         self.resolve_addresses(&mut targets)?;
@@ -75,7 +75,7 @@ impl Applier<'_> {
             let is_same_removal = matches!(target, Target::Removed(_)) && self.state.awaits_removal(app);
             (is_same_removal || !self.is_change(target)).then_some(app)
         };
-        let is_done = |it: &App| targets.is_directory && it.deployment.is_none() && self.state.is_converged(it);
+        let is_done = |it: &App| targets.cause.is_directory() && it.deployment.is_none() && self.state.is_converged(it);
         let open = targets.apps.iter().map(unchanged).filter(|app| !app.is_some_and(|it| is_done(it)));
         let mut holders = open.map(|app| app?.deployment);
         let first = holders.next()?.filter(|_| targets.renewed.is_empty())?;

@@ -1,7 +1,7 @@
 //! Applies a directory: its policies, secrets and apps in one step, with a record of each for pruning and drift.
 
 use crate::apply::Applier;
-use crate::apply::targets::{Target, Targets};
+use crate::apply::targets::{Cause, Target, Targets};
 use crate::command::{ApplyCommand, Rejected};
 use crate::event::Event;
 use crate::state::State;
@@ -108,7 +108,7 @@ impl Applier<'_> {
         let pruned: BTreeSet<AppId> = pruned.map(|it| it.path.as_app()).collect();
         let defined: BTreeSet<&AppId> = request.deploy.apps.iter().map(|it| &it.0.id).collect();
         let removes_last = self.state.supports(SAFE_PRUNING);
-        let mut targets = Targets { is_directory: true, removes_last, ..Targets::default() };
+        let mut targets = Targets { cause: Cause::Directory { removes_last }, ..Targets::default() };
         let dropped = self.state.dropped_objects(request).into_iter().filter(|it| it.object.kind == ObjectKind::App);
         targets.dropped = dropped.map(|it| it.object.path.as_app()).collect();
         for app in self.state.renewed_by(request).into_iter().filter(|it| !pruned.contains(it)) {

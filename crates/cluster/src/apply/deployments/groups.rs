@@ -1,7 +1,7 @@
 //! Updates, scales, restores and removes groups. Each command changes the apps of the group in one deployment.
 
 use crate::apply::Applier;
-use crate::apply::targets::{Target, Targets};
+use crate::apply::targets::{Cause, Target, Targets};
 use crate::command::Rejected;
 use crate::state::format_version::{MISSING_VOLUMES, SINGLE_INSTANCE_JOBS};
 use model::{AppId, AppSpec, GroupSpec, GroupUpdate, PathId, Version};
@@ -89,7 +89,7 @@ impl Applier<'_> {
         targets.apps.extend(then.map(|it| Target::Spec(Box::new(it.spec.clone()), None)));
         let inside = self.state.groups.values().filter(|it| group.covers(it.id.as_str()) && !is_apart(&it.id));
         targets.groups = inside.map(|it| (it.id.clone(), it.at(version).cloned())).collect();
-        self.deploy(Targets { is_rollback: true, ..targets }, force)
+        self.deploy(Targets { cause: Cause::Rollback { repins: false }, ..targets }, force)
     }
 
     pub(crate) fn remove_group(&mut self, group: &PathId, force: bool) -> Result<(), Rejected> {

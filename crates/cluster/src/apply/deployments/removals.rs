@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 impl Applier<'_> {
     /// Returns the removed apps that keep running until the other changes are done.
     pub(super) fn deferred_removals(&self, targets: &Targets) -> BTreeSet<AppId> {
-        if !targets.removes_last {
+        if !targets.cause.removes_last() {
             return BTreeSet::new();
         }
         let removed = targets.apps.iter().filter(|target| matches!(target, Target::Removed(_)));

@@ -2,7 +2,7 @@
 
 use super::deploy::Inherited;
 use crate::apply::Applier;
-use crate::apply::targets::{Target, Targets};
+use crate::apply::targets::{Cause, Target, Targets};
 use crate::command::Rejected;
 use crate::state::format_version::SAFE_PRUNING;
 use model::{App, AppSpec, Change, Deployment, DeploymentId, ObjectId, Outcome, PathId};
@@ -53,10 +53,11 @@ impl Applier<'_> {
                 }
             })
         });
-        let mut targets = Targets { undo: true, is_rollback: true, ..Targets::of(targets.collect()) };
+        let mut targets = Targets::of(targets.collect());
         // A pruned app returns before its replacement goes.
         let mut restored = targets.apps.iter().filter_map(Target::spec).map(|spec| ObjectId::app(&spec.id));
-        targets.removes_last = self.state.supports(SAFE_PRUNING) && restored.any(|app| self.state.is_pruned(&app));
+        let removes_last = self.state.supports(SAFE_PRUNING) && restored.any(|app| self.state.is_pruned(&app));
+        targets.cause = Cause::Undo { removes_last };
         let unchanged_since = |path: &PathId| {
             self.state
                 .groups

@@ -36,7 +36,7 @@ impl Applier<'_> {
             }
             // Undoing an allowed change of the sort order is one too.
             if let Some(allowed) =
-                current.run.env.get(ON_CHANGE).filter(|_| targets.undo && !has_image_of(spec, current))
+                current.run.env.get(ON_CHANGE).filter(|_| targets.cause.is_undo() && !has_image_of(spec, current))
             {
                 spec.run.env.insert(ON_CHANGE.to_owned(), allowed.clone());
                 *run = None;

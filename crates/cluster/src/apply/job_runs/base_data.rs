@@ -13,7 +13,7 @@ const SKIPPED: &str = "it could change data that the preview shares with its bas
 impl Applier<'_> {
     /// Rejects a change that runs or schedules such a job in one of `environments`.
     pub(crate) fn check_base_data(&self, environments: &[Environment], targets: &Targets) -> Result<(), Rejected> {
-        if targets.undo || targets.is_adoption || targets.is_catching_up {
+        if targets.cause.is_undo() || targets.cause.is_adoption() {
             return Ok(());
         }
         for environment in environments {

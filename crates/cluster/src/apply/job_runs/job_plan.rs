@@ -53,7 +53,7 @@ impl Applier<'_> {
         let is_suspended = stored.is_some_and(|it| it.current.spec.instances == 0);
         // The deployment that this one replaces was waiting for the run.
         let is_in_progress = |job: &App| self.state.change_of(job).is_some_and(|it| it.runs && !it.settled);
-        if targets.is_rollback {
+        if targets.cause.is_rollback() {
             return false;
         }
         if plan.incidental.contains(target.app()) {
@@ -67,7 +67,7 @@ impl Applier<'_> {
             (Target::Spec(spec, _), _) if spec.instances == 0 || !spec.is_unscheduled_job() => false,
             (Target::Spec(..), None) => true,
             (Target::Spec(spec, _), Some(job)) => {
-                let is_asked_again = targets.is_deploy_request || is_suspended;
+                let is_asked_again = targets.cause.is_deploy_request() || is_suspended;
                 job.current.spec.run != spec.run
                     || (is_asked_again && job.owes_run())
                     || (is_in_progress(job) && self.is_change(target))
@@ -88,7 +88,9 @@ impl Applier<'_> {
             let is_new = match self.state.live_app(&spec.id) {
                 _ if plan.incidental.contains(&spec.id) => false,
                 None => true,
-                Some(app) if targets.is_rollback => !app.versions.values().any(|it| is_same_release(&it.spec, spec)),
+                Some(app) if targets.cause.is_rollback() => {
+                    !app.versions.values().any(|it| is_same_release(&it.spec, spec))
+                }
                 Some(app) => {
                     let container = |it: ReleaseCommand| it.container(&app.current.spec.run);
                     self.state.release_command(&app.current.spec).map(container) != Some(command.container(&spec.run))
@@ -111,11 +113,11 @@ impl Applier<'_> {
             let (Some(app), Some(spec)) = (self.state.live_app(target.app()), self.spec_after(target)) else {
                 continue;
             };
-            if app.deployment.is_some() && !targets.is_deploy_request && !self.is_change(target) {
+            if app.deployment.is_some() && !targets.cause.is_deploy_request() && !self.is_change(target) {
                 continue;
             }
-            let retries = !targets.undo && !plan.incidental.contains(&app.id) && self.retries(app, target);
-            for job in self.still_awaited(app, spec, targets.is_rollback) {
+            let retries = !targets.cause.is_undo() && !plan.incidental.contains(&app.id) && self.retries(app, target);
+            for job in self.still_awaited(app, spec, targets.cause.is_rollback()) {
                 if retries {
                     let requested = targets.apps.iter().find(|it| *it.app() == job).and_then(Target::spec);
                     let Some(to_run) = self.job_to_retry(spec, &job, requested, targets)? else { continue };
@@ -166,7 +168,7 @@ impl Applier<'_> {
         let stored = self.state.live_app(id);
         let job = requested.or(stored.map(|it| &it.current.spec)).filter(|it| it.is_unscheduled_job());
         let is_same_build = |job: &AppSpec| {
-            let source = self.requested_build_source(id, targets).filter(|_| targets.is_deploy_request);
+            let source = self.requested_build_source(id, targets).filter(|_| targets.cause.is_deploy_request());
             let configured = self.state.live_app(&app.id).map(|it| it.current.configured);
             job.run.image == app.run.image
                 || source.is_some_and(|source| app.build_source() == Some(source))

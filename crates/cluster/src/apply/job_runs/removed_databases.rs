@@ -47,7 +47,7 @@ impl Applier<'_> {
         let spec_of = |app: AppId| {
             redefined.get(&app).copied().unwrap_or_else(|| self.state.live_app(&app).map(|it| &it.current.spec))
         };
-        let jobs = targets.jobs.runs.iter().filter(|it| *it.1 && !targets.undo);
+        let jobs = targets.jobs.runs.iter().filter(|it| *it.1 && !targets.cause.is_undo());
         for app in jobs.filter_map(|it| spec_of(it.0.release_owner()?)) {
             if let Some(database) = removed_databases(app).find(|it| self.spec_with(targets, it).is_none()) {
                 let why = format!(

@@ -5,7 +5,7 @@
 
 use crate::apply::Applier;
 use crate::apply::execute::Allocation;
-use crate::apply::targets::{Target, Targets};
+use crate::apply::targets::{Cause, Target, Targets};
 use crate::command::{Adoption, DeploymentOptions, OrphanToAdopt, Rejected};
 use crate::state::format_version::MISSING_VOLUMES;
 use model::pattern::Patterns;
@@ -41,8 +41,14 @@ impl Applier<'_> {
         if self.is_change(&target) || takes_over {
             // A rollback would stop the adopted containers.
             let options = DeploymentOptions { rolls_back: Some(false), ..DeploymentOptions::default() };
-            let mut targets = Targets { options, is_catching_up, ..Targets::of(vec![target]) };
-            (targets.is_adoption, targets.is_deploy_request) = (tracks_volumes, takes_over);
+            let cause = if is_catching_up {
+                Cause::CatchUp { supersedes: takes_over }
+            } else if tracks_volumes {
+                Cause::Adoption
+            } else {
+                Cause::Change
+            };
+            let mut targets = Targets { cause, options, ..Targets::of(vec![target]) };
             // The containers are running, so their release command has already succeeded.
             targets.jobs.incidental.insert(id.clone());
             self.deploy(targets, is_catching_up)?;

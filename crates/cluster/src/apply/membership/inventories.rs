@@ -2,7 +2,7 @@
 
 use crate::apply::Applier;
 use crate::apply::membership::adopt::AdoptedBy;
-use crate::apply::targets::{Target, Targets};
+use crate::apply::targets::{Cause, Target, Targets};
 use crate::command::{Adoption, Rejected};
 use crate::event::Event;
 use crate::state::restore::Restore;
@@ -156,7 +156,7 @@ impl Applier<'_> {
             return false;
         }
         let mut targets = Targets::of(vec![Target::Spec(Box::new(spec), None)]);
-        (targets.is_adoption, targets.is_catching_up) = (true, true);
+        targets.cause = Cause::CatchUp { supersedes: false };
         targets.jobs.incidental.insert(id.clone());
         self.deploy(targets, true).is_ok()
     }

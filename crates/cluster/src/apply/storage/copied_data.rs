@@ -61,7 +61,7 @@ impl Applier<'_> {
 
     /// Rejects definitions that would reach an original in a way that cannot be blocked.
     pub(crate) fn check_copied_data(&self, environments: &[Environment], targets: &Targets) -> Result<(), Rejected> {
-        for environment in environments.iter().filter(|_| !targets.undo) {
+        for environment in environments.iter().filter(|_| !targets.cause.is_undo()) {
             let originals: Vec<&AppSpec> = self.state.copied_data(environment).collect();
             let is_new = |spec: &AppSpec| self.state.live_app(&spec.id).is_none();
             let adds_copy = requested_in(targets, &environment.path)
@@ -75,7 +75,7 @@ impl Applier<'_> {
                 let Some(why) = (adds_copy || is_requested).then(|| problem(spec)).flatten() else { continue };
                 // A problem from before the upgrade must not block changes that users cannot avoid, such as a rotation.
                 let is_known = self.state.live_app(&spec.id).is_some_and(|app| problem(&app.current.spec).is_some());
-                if adds_copy || targets.is_deploy_request || !is_known {
+                if adds_copy || targets.cause.is_deploy_request() || !is_known {
                     let why = format!("cannot run '{}': {why}", spec.id);
                     return Err(Rejected::InvalidEnvironment { path: environment.path.clone(), why });
                 }

@@ -128,7 +128,7 @@ impl Applier<'_> {
 
     /// Finds the new apps that take the place of an app with data. Call it before the targets are applied.
     pub(crate) fn predecessors(&self, targets: &Targets) -> Vec<Predecessor> {
-        if !self.state.supports(MISSING_VOLUMES) || targets.is_adoption || targets.undo {
+        if !self.state.supports(MISSING_VOLUMES) || targets.cause.is_adoption() || targets.cause.is_undo() {
             return Vec::new();
         }
         let is_new = |spec: &&AppSpec| {

@@ -33,7 +33,7 @@ impl Applier<'_> {
             }
         }
         // An earlier version lacks the record. Undoing the removal itself brings the copy back, which hides the original.
-        if targets.is_rollback || targets.undo {
+        if targets.cause.is_rollback() {
             for target in &mut targets.apps {
                 if let Target::Spec(spec, _) = target
                     && let Some(app) = self.state.live_app(&spec.id)

@@ -121,14 +121,16 @@ impl Applier<'_> {
 
     /// Rejects replicas that the cluster cannot run, and a definition that would leave them without roles.
     pub(crate) fn check_replicas(&self, targets: &Targets) -> Result<(), Rejected> {
-        for target in targets.apps.iter().filter(|_| !targets.is_adoption) {
+        for target in targets.apps.iter().filter(|_| !targets.cause.is_adoption()) {
             let stored = self.state.live_app(target.app());
             let (spec, instances) = match (target, stored) {
                 (Target::Spec(spec, _), _) => (&**spec, spec.instances),
                 (Target::Scaled(_, instances), Some(app)) => (&app.current.spec, *instances),
                 _ => continue,
             };
-            if let Some(why) = self.state.replica_obstacle(stored.map(AsRef::as_ref), spec, instances, targets.undo) {
+            if let Some(why) =
+                self.state.replica_obstacle(stored.map(AsRef::as_ref), spec, instances, targets.cause.is_undo())
+            {
                 return Err(Rejected::Replicas { app: spec.id.clone(), why });
             }
         }
