@@ -14,6 +14,7 @@ pub(crate) mod pause;
 mod removals;
 pub(crate) mod rollback;
 mod service_data;
+mod stages;
 mod takeover;
 pub(crate) mod tree;
 pub(crate) mod versions;

@@ -41,7 +41,7 @@ pub(super) enum StoredText<'a> {
 impl StoredText<'_> {
     /// Returns the wording for the cluster's current format version.
     pub(super) fn render(self, state: &State) -> String {
-        if !state.supports(REWORDED_MESSAGES) { self.since_version_1() } else { self.since_version_11() }
+        if state.supports(REWORDED_MESSAGES) { self.since_version_11() } else { self.since_version_1() }
     }
 
     fn since_version_1(self) -> String {

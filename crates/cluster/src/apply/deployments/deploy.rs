@@ -10,7 +10,7 @@ use crate::state::format_version::{GROUP_ROLLBACKS, PHASE_TIMINGS};
 use crate::state::layers::{self, CHAIN_MAX, Overlay};
 use model::{
     AppId, AppSettings, AppSpec, Change, ChangeProgress, Deployment, DeploymentId, GroupSpec, Instance, Outcome,
-    PathId, Provenance, Version, VersionFailure, VersionOrigin,
+    PathId, Provenance, Version, VersionOrigin,
 };
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,137 +79,6 @@ impl Applier<'_> {
     pub(crate) fn active(&self, id: DeploymentId) -> Result<Arc<Deployment>, Rejected> {
         let active = self.state.deployments.get(&id).filter(|it| it.is_active() && it.observes_until.is_none());
         active.cloned().ok_or(Rejected::NoDeployment { deployment: id })
-    }
-
-    /// Validates the targets and starts a deployment, unless another one locks its apps.
-    pub(crate) fn deploy(&mut self, mut targets: Targets, force: bool) -> Result<(), Rejected> {
-        self.keep_service_ports(&mut targets);
-        self.keep_digests(&mut targets);
-        if !targets.cause.is_adoption() {
-            self.keep_service_templates(&mut targets);
-        }
-        self.skip_rotated_runs(&mut targets);
-        self.block_originals(&mut targets);
-        let environments = self.environments_after(&targets);
-        self.isolate_hostnames(&environments, &mut targets);
-        self.check_copied_data(&environments, &targets)?;
-        self.resolve_addresses(&mut targets)?;
-        self.mark_removed_databases(&mut targets);
-        self.sync_release_jobs(&mut targets)?;
-        let scaled_while_blocked = self.scaled_while_blocked(&targets);
-        self.plan_jobs(&mut targets)?;
-        self.check_removed_databases(&targets)?;
-        self.check_base_data(&environments, &targets)?;
-        self.check_paths(&targets)?;
-        if !targets.cause.is_adoption() {
-            self.check_backing_services(&targets)?;
-            self.check_service_data(&targets)?;
-            self.check_shared_volumes(&targets)?;
-            self.check_persistent_volumes(&targets)?;
-            self.check_changed_secrets(&targets)?;
-        }
-        self.check_service_instances(&targets)?;
-        self.check_replicas(&targets)?;
-        self.check_external_volumes(&targets)?;
-        self.check_secrets(&targets)?;
-        self.admit_images(&targets)?;
-        self.check_run_policies(&targets)?;
-        self.check_routes(&targets)?;
-        self.check_services(&targets)?;
-        self.check_service_names(&targets)?;
-        self.check_service_ports(&targets)?;
-        self.check_canaries(&targets)?;
-        self.check_wakeable(&targets)?;
-        if !targets.cause.is_catching_up() {
-            self.check_locks(&targets)?;
-        }
-        if self.scale_canaries(&targets) {
-            return Ok(());
-        }
-        let held = targets.apps.iter().filter_map(|it| Some((it, self.state.apps.get(it.app())?.deployment?)));
-        let matters = |it: &Target| targets.cause.is_deploy_request() || self.is_change(it);
-        let holders: BTreeSet<DeploymentId> = held.filter(|it| matters(it.0)).map(|it| it.1).collect();
-        let taken = holders.iter().filter(|it| self.may_take_over(**it, &targets));
-        let taken: BTreeMap<DeploymentId, _> =
-            taken.filter_map(|it| Some((*it, Arc::clone(self.state.deployment(*it)?)))).collect();
-        let observers = holders.iter().filter(|it| !force && !taken.contains_key(*it));
-        let observers: BTreeMap<DeploymentId, _> =
-            observers.filter_map(|it| Some((*it, self.min_live_ends(*it)?))).collect();
-        let yields = |it: DeploymentId| {
-            observers.contains_key(&it)
-                || taken.contains_key(&it)
-                || self.only_suspends(it)
-                || self.fixes_port_conflict(it, &targets)
-                || self.fixes_missing_image(it, &targets)
-        };
-        if !force && !holders.iter().copied().all(yields) {
-            return Err(Rejected::Locked { deployments: holders.into_iter().collect() });
-        }
-        let max = self.state.settings.max_deployments;
-        if self.state.active.len() >= max as usize && !force {
-            return Err(Rejected::TooManyDeployments { max });
-        }
-        let mut inherited = Inherited { predecessors: observers.keys().copied().collect(), ..Inherited::default() };
-        for holder in holders.iter().filter_map(|it| self.state.deployments.get(it)) {
-            inherited.changes.extend(self.unfinished(holder));
-            inherited.target_versions.extend(self.target_versions_of(holder));
-        }
-        let steps = self.steps(&targets, &inherited.changes)?;
-        if !targets.cause.is_adoption() {
-            self.check_sharer_order(&targets, &steps)?;
-        }
-        self.end_void_pins(&targets);
-        self.postpone_suspension(&targets.apps.iter().map(|it| it.app().clone()).collect());
-        self.record_copied_data(environments);
-        let id = self.next_deployment();
-        for holder in holders {
-            match observers.get(&holder) {
-                Some(until) => self.hand_over(holder, *until),
-                None => self.supersede(holder, id),
-            }
-        }
-        for deployment in taken.values() {
-            self.fail_versions_of(deployment);
-            inherited.fallbacks.extend(takeover::fallbacks(deployment));
-        }
-        for (app, instances) in scaled_while_blocked.iter().filter(|it| !targets.jobs.unblocks(&it.0)) {
-            self.scale_fallback(app, *instances);
-            inherited.target_versions.remove(app);
-        }
-        let defined: Vec<AppId> = targets.apps.iter().filter_map(Target::spec).map(|it| it.id.clone()).collect();
-        let started = self.started_by(&targets);
-        self.wake_scaled(&targets);
-        self.deploy_as(id, targets, inherited, &steps);
-        self.wake(started);
-        self.note_route_problems(&defined);
-        Ok(())
-    }
-
-    /// Ends a deployment that another takes over. A version that never got its image counts as failed, so that no
-    /// rollback chooses it.
-    fn supersede(&mut self, holder: DeploymentId, by: DeploymentId) {
-        let changed = self.state.deployment(holder).into_iter().flat_map(|it| it.changes.keys());
-        let held = changed.filter_map(|id| self.state.live_app(id)).filter(|app| app.deployment == Some(holder));
-        let failed: Vec<AppId> =
-            held.filter(|app| self.state.lacks_image(app, self.now())).map(|app| app.id.clone()).collect();
-        self.end_deployment(holder, Outcome::Superseded { by });
-        for id in failed {
-            self.change_app(&id, |app| {
-                if let Some(origin) = app.origins.get_mut(&app.current.version) {
-                    origin.failed = Some(VersionFailure::Failed);
-                }
-            });
-        }
-    }
-
-    /// Returns whether a deployment only suspends apps. Later changes may supersede it without waiting.
-    fn only_suspends(&self, holder: DeploymentId) -> bool {
-        let sleeps = |app: &AppId| {
-            let is_down = self.state.live_app(app).is_some_and(|it| it.current.spec.instances == 0);
-            let around = self.state.environment_of(&PathId::from(app)).filter(|_| is_down);
-            around.is_some_and(|it| it.rest.awake.contains_key(app))
-        };
-        self.state.deployments.get(&holder).is_some_and(|it| it.changes.keys().all(sleeps))
     }
 
     /// Keeps an image's pinned digest until the name is explicitly resolved again.
