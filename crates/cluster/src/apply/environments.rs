@@ -1,4 +1,4 @@
-//! Creates, suspends and removes environments, and resolves the service addresses that definitions reference.
+//! Creates and removes environments, and resolves the service addresses that definitions reference.
 
 use super::Applier;
 use crate::apply::targets::{Cause, Target, Targets};
@@ -10,7 +10,7 @@ use model::{
     AppId, ClusterTime, ENVIRONMENT_MS_MAX, ENVIRONMENT_NOTICE_MS, ENVIRONMENTS_MAX, Environment, EnvironmentOptions,
     GroupSpec, HostPortSpec, LockEnd, PathId, PortRange, PortSpec, Suspension,
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl Applier<'_> {
@@ -51,61 +51,6 @@ impl Applier<'_> {
             self.event(Event::EnvironmentPut { environment });
         }
         Ok(())
-    }
-
-    /// Scales all apps of an environment to zero until it is resumed.
-    fn suspend_environment(&mut self, path: &PathId, force: bool) -> Result<(), Rejected> {
-        let running = self.state.apps_in(path).filter(|it| !it.removing && it.current.spec.instances > 0);
-        let running: Vec<(AppId, u32)> = running.map(|it| (it.id.clone(), it.current.spec.instances)).collect();
-        if !running.is_empty() {
-            self.deploy(Targets::of(running.iter().map(|(app, _)| Target::Scaled(app.clone(), 0)).collect()), force)?;
-        }
-        self.change_suspension(path, |mut rest| {
-            rest.awake.extend(running);
-            Suspension { due: None, ..rest }
-        });
-        Ok(())
-    }
-
-    /// Wakes sleeping apps, and restores the instance counts of suspended ones, except those scaled or removed since.
-    fn resume_environment(&mut self, path: &PathId, force: bool) -> Result<(), Rejected> {
-        let suspended = self.state.environment(path).map(|it| it.rest.awake.clone()).unwrap_or_default();
-        let sleeps = |app: &AppId| self.state.live_app(app).is_some_and(|it| it.current.spec.instances == 0);
-        let apps = suspended.into_iter().filter(|(app, _)| sleeps(app));
-        let mut apps: Vec<Target> = apps.map(|(app, instances)| Target::Scaled(app, instances)).collect();
-        let asleep: Vec<AppId> = self.state.apps_in(path).filter(|it| it.can_wake()).map(|it| it.id.clone()).collect();
-        self.wake(asleep.iter().cloned());
-        // A deployment lets the caller wait for the woken apps.
-        let waking = asleep.iter().filter_map(|it| self.state.app(it)).filter(|it| it.is_waking());
-        let waking: Vec<Target> = waking.map(|it| Target::Scaled(it.id.clone(), it.instance_count())).collect();
-        let cause = if waking.is_empty() { Cause::Change } else { Cause::Request };
-        apps.extend(waking);
-        if !apps.is_empty() {
-            self.deploy(Targets { cause, ..Targets::of(apps) }, force)?;
-        }
-        self.change_suspension(path, |rest| Suspension { awake: BTreeMap::new(), ..rest });
-        Ok(())
-    }
-
-    pub(super) fn change_suspension(&mut self, path: &PathId, change: impl FnOnce(Suspension) -> Suspension) {
-        if let Some(it) = self.state.environment(path).map(|it| Environment::clone(it)) {
-            let rest = change(it.rest);
-            self.state.environments.insert(path.clone(), Arc::new(Environment { rest, ..it }));
-        }
-    }
-
-    /// Resets the idle timers of the environments that contain these apps.
-    pub(super) fn postpone_suspension(&mut self, apps: &BTreeSet<AppId>) {
-        if self.state.environments.is_empty() {
-            return;
-        }
-        let around = apps.iter().filter_map(|it| self.state.environment_of(&PathId::from(it)));
-        let around: BTreeSet<PathId> =
-            around.filter(|it| it.rest.after_ms.is_some()).map(|it| it.path.clone()).collect();
-        let now = self.now();
-        for path in around {
-            self.change_suspension(&path, |rest| rest.postpone(now));
-        }
     }
 
     fn check_environment(&self, path: &PathId, options: &EnvironmentOptions) -> Result<(), Rejected> {
@@ -286,26 +231,16 @@ impl Applier<'_> {
     pub(super) fn expire_environment(&mut self, path: &PathId) -> bool {
         let Some(environment) = self.state.environment(path).map(Arc::clone) else { return false };
         let now = self.now();
-        let has_come = |it: Option<ClusterTime>| it.is_some_and(|it| it <= now);
         if !environment.is_live(now) {
             return !self.state.is_being_removed(&environment) && self.end_environment(path).is_ok();
         }
-        if has_come(environment.notice) {
+        if environment.notice.is_some_and(|notice| notice <= now) {
             let environment = Arc::new(Environment { notice: None, ..Environment::clone(&environment) });
             self.state.environments.insert(path.clone(), Arc::clone(&environment));
             self.event(Event::EnvironmentEnding { environment });
             return true;
         }
-        if !has_come(environment.rest.due) || self.state.wakes_on_request() {
-            return false;
-        }
-        // A locked environment counts as in use.
-        let locks = self.state.lookups.locks_in(path).filter_map(|it| self.state.lock(it));
-        let is_used = locks.chain(self.state.locks_over(path)).any(|it| it.pinned.is_none());
-        if is_used || self.suspend_environment(path, false).is_err() {
-            self.change_suspension(path, |rest| rest.postpone(now));
-        }
-        true
+        self.suspend_if_idle(&environment)
     }
 
     /// Expires all environments in a group whose apps are being removed.

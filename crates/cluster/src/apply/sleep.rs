@@ -2,6 +2,8 @@
 //!
 //! Neither creates a version or a deployment, so no release command runs and no lock stands in the way of a request.
 
+mod suspension;
+
 use crate::apply::Applier;
 use crate::apply::targets::{Target, Targets};
 use crate::command::Rejected;

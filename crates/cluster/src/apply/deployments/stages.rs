@@ -8,7 +8,7 @@ use super::takeover;
 use crate::apply::Applier;
 use crate::apply::targets::{Target, Targets};
 use crate::command::Rejected;
-use model::{AppId, ClusterTime, Deployment, DeploymentId, Environment, Outcome, PathId, VersionFailure};
+use model::{AppId, ClusterTime, Deployment, DeploymentId, Environment, Outcome, VersionFailure};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -211,15 +211,5 @@ impl Applier<'_> {
                 }
             });
         }
-    }
-
-    /// Returns whether a deployment only suspends apps. Later changes may supersede it without waiting.
-    fn only_suspends(&self, holder: DeploymentId) -> bool {
-        let sleeps = |app: &AppId| {
-            let is_down = self.state.live_app(app).is_some_and(|app| app.current.spec.instances == 0);
-            let around = self.state.environment_of(&PathId::from(app)).filter(|_| is_down);
-            around.is_some_and(|environment| environment.rest.awake.contains_key(app))
-        };
-        self.state.deployments.get(&holder).is_some_and(|deployment| deployment.changes.keys().all(sleeps))
     }
 }
