@@ -18,7 +18,7 @@ pub use environment::{
     CopyOptions, ENVIRONMENT_MS_MAX, ENVIRONMENT_NOTICE_MS, ENVIRONMENTS_MAX, Environment, EnvironmentOptions,
     PREVIEW_HOST_VARIABLE, ReleaseMode, Suspension,
 };
-pub use failure_codes::{FailureCode, RollbackConflict, VOLUME_DISAPPEARED};
+pub use failure_codes::{DeploymentFailure, FailureCode, RollbackConflict, RunSkip, VOLUME_DISAPPEARED};
 pub use idempotency::{CompletedRequest, Hash128, IDEMPOTENCY_KEYS_MAX, IDEMPOTENCY_TTL_MS, IdempotencyKey};
 pub use lock::{LOCK_MS, LOCK_MS_MAX, LOCK_TEXT_BYTES_MAX, LOCKS_MAX, Lock, LockEnd, LockOptions};
 pub use perf_report::{PERF_REPORT_BYTES_MAX, PERF_REPORTS_KEPT, PERF_REPORTS_MAX, PerfReport};

@@ -155,7 +155,8 @@ pub fn cluster_event(event: &Event) -> Option<v3::ClusterEvent> {
             let reported = match &run.end {
                 None => new_event("run-started", format!("run {number} started")),
                 Some(end) => {
-                    let why = if end.message.is_empty() { String::new() } else { format!(": {}", end.message) };
+                    let message = end.message();
+                    let why = if message.is_empty() { message } else { format!(": {message}") };
                     new_event("run-ended", format!("run {number} {}{why}", end.outcome.phrase()))
                 }
             };

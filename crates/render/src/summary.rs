@@ -159,7 +159,7 @@ fn job_run(app: &AppId, it: &Run) -> v3::JobRun {
         failures: it.failures,
         task: it.instance.map(|it| task_id(app, it)),
         exit_code: end.and_then(|it| it.exit_code),
-        message: end.map(|it| it.message.clone()).filter(|it| !it.is_empty()),
+        message: end.map(model::RunEnd::message).filter(|it| !it.is_empty()),
     }
 }
 

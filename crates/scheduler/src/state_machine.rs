@@ -202,7 +202,7 @@ fn weight(event: &Event) -> usize {
             Event::PlacementFailed { reason, .. } => reason.len(),
             Event::PerfReportAdded { report, .. } => size_of::<PerfReport>() + report.content.len(),
             Event::ReleaseAdded { release, .. } => size_of::<Release>() + release.content.len(),
-            Event::RunChanged { run, .. } => size_of::<Run>() + run.end.as_ref().map_or(0, |it| it.message.len()),
+            Event::RunChanged { run, .. } => size_of::<Run>() + run.end.as_ref().map_or(0, |end| end.text.len()),
             Event::AppRemoved { .. }
             | Event::GroupChanged { .. }
             | Event::ReservationChanged { .. }

@@ -130,6 +130,11 @@ fn a_schedule_stops_when_the_permission_ends() {
         let at = cluster.app("/pr/task").current.version.plus_ms(3_600_000);
         cluster.submit(Command::Execute { steps: vec![Step::Tick { app: id("/pr/task"), at }] }).unwrap();
         assert_eq!(cluster.app("/pr/task").run().is_some(), is_allowed);
+        if !is_allowed {
+            let skipped = cluster.app("/pr/task").runs.as_ref().unwrap().past.back().unwrap().end.as_ref().unwrap();
+            assert_eq!((skipped.code, skipped.text.as_str()), (Some(model::RunSkip::BaseData), ""));
+            assert_eq!(skipped.message(), "it could change data that the preview shares with its base");
+        }
         assert_eq!(cluster.submit(Command::RestartApp { app: id("/pr/task"), force: true }).is_ok(), is_allowed);
     }
 }

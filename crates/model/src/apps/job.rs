@@ -61,8 +61,18 @@ pub struct RunEnd {
     pub at: Timestamp,
     /// The exit code of the last attempt, if any.
     pub exit_code: Option<i64>,
-    /// A description of the outcome.
-    pub message: String,
+    /// A description of the outcome, or empty if there is a code. Show [`RunEnd::message`] instead.
+    #[serde(rename = "message")]
+    pub text: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub code: Option<crate::RunSkip>,
+}
+
+impl RunEnd {
+    /// Describes the outcome for display. Nothing that is stored may depend on it.
+    pub fn message(&self) -> String {
+        self.code.map_or_else(|| self.text.clone(), |code| code.to_string())
+    }
 }
 
 /// The outcome of a run.
@@ -74,7 +84,7 @@ pub enum RunOutcome {
     Failed,
     /// It was stopped or replaced.
     Stopped,
-    /// The previous run was still in progress.
+    /// It did not start, for example because the previous run was still in progress.
     Skipped,
 }
 

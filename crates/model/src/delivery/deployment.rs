@@ -56,6 +56,9 @@ pub struct Deployment {
     /// The deployments that handed their apps to this one and are still observing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub predecessors: Vec<DeploymentId>,
+    /// Why it failed, if the outcome's reason is empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure_code: Option<crate::DeploymentFailure>,
     /// Why it was not rolled back after it failed. Released conflicts are part of the outcome's reason instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollback_conflict: Option<crate::RollbackConflict>,
@@ -210,7 +213,8 @@ impl Deployment {
     pub fn failure_message(&self) -> Option<String> {
         let Some(Outcome::Failed { reason, .. }) = &self.outcome else { return None };
         let of_canary = self.canaries().find_map(|(app, it)| Some(format!("{app}: {}", it.failure_message()?)));
-        let reason = of_canary.unwrap_or_else(|| reason.clone());
+        let reason =
+            of_canary.or_else(|| self.failure_code.map(|code| code.to_string())).unwrap_or_else(|| reason.clone());
         Some(match &self.rollback_conflict {
             Some(conflict) => format!("{reason}; not rolled back: {conflict}"),
             None => reason,

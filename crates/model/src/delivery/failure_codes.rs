@@ -47,6 +47,36 @@ impl fmt::Display for FailureCode {
     }
 }
 
+/// Why a deployment failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DeploymentFailure {
+    /// One of its instances failed with [`FailureCode::SortOrder`].
+    SortOrder,
+}
+
+impl fmt::Display for DeploymentFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::SortOrder => f.write_str("a database refused an image with another sort order"),
+        }
+    }
+}
+
+/// Why a scheduled run was skipped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RunSkip {
+    /// The job is in a preview, and can reach the data of its base.
+    BaseData,
+}
+
+impl fmt::Display for RunSkip {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::BaseData => f.write_str("it could change data that the preview shares with its base"),
+        }
+    }
+}
+
 /// Why a failed deployment could not be rolled back.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RollbackConflict {

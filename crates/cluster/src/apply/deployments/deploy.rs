@@ -298,6 +298,7 @@ impl Applier<'_> {
             is_rollback: cause.is_rollback() && self.state.supports(GROUP_ROLLBACKS),
             observes_until: None,
             predecessors: inherited.predecessors,
+            failure_code: None,
             rollback_conflict: None,
         };
         self.applied.deployment = Some(id);

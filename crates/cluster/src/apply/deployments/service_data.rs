@@ -6,7 +6,10 @@ use crate::apply::Applier;
 use crate::apply::targets::{Target, Targets};
 use crate::command::Rejected;
 use crate::state::format_version::SERVICE_DATA;
-use model::{App, AppSpec, FIRST_TEMPLATE, FailureCode, ImageReference, Instance, Outcome, SORT_ORDER_TEMPLATE};
+use model::{
+    App, AppSpec, Deployment, DeploymentFailure, FIRST_TEMPLATE, FailureCode, ImageReference, Instance, Outcome,
+    SORT_ORDER_TEMPLATE,
+};
 use std::sync::Arc;
 
 /// The variable of a PostgreSQL service with which a user allows another sort order.
@@ -14,9 +17,6 @@ const ON_CHANGE: &str = "ON_SORT_ORDER_CHANGE";
 
 /// The exit code with which the template refuses an image, and leaves the data unchanged.
 const REFUSAL_EXIT_CODE: i64 = 78;
-
-/// Stored as the reason of a failed deployment, so it can never change.
-const FAILURE_REASON: &str = "a database refused an image with another sort order";
 
 /// Words in a tag that name a distribution with glibc.
 const GLIBC_TAGS: [&str; 6] = ["buster", "bullseye", "bookworm", "trixie", "debian", "ubuntu"];
@@ -92,11 +92,12 @@ impl Applier<'_> {
         for id in std::mem::take(&mut self.refused_images) {
             let Some(app) = self.state.live_app(&id).map(Arc::clone) else { continue };
             let Some(deployment) = app.deployment.and_then(|deployment| self.active(deployment).ok()) else { continue };
-            let deployment = self.with_failures(&deployment);
+            let failure_code = Some(DeploymentFailure::SortOrder);
+            let deployment = self.with_failures(&Deployment { failure_code, ..Deployment::clone(&deployment) });
             // Two versions that both refuse would otherwise undo each other forever.
             let before = deployment.changes.get(&id).and_then(|change| change.from);
             let can_return = before.is_some_and(|version| has_succeeded(&app, version));
-            let reason = FAILURE_REASON.to_owned();
+            let reason = String::new();
             if let Some(Ok(targets)) = can_return.then(|| self.rollback_targets(&deployment)) {
                 let by = self.next_deployment();
                 self.revert(&deployment, targets, by, Outcome::Failed { reason, rolled_back_by: Some(by) });

@@ -5,10 +5,7 @@ use crate::apply::targets::{Target, Targets};
 use crate::command::Rejected;
 use crate::copies::shared_data::Preview;
 use crate::state::format_version::PREVIEW_JOBS;
-use model::{App, AppSpec, Environment, PathId};
-
-/// The message of a skipped run. It is stored, so it must never change.
-const SKIPPED: &str = "it could change data that the preview shares with its base";
+use model::{App, AppSpec, Environment, PathId, RunSkip};
 
 impl Applier<'_> {
     /// Rejects a change that runs or schedules such a job in one of `environments`.
@@ -32,10 +29,10 @@ impl Applier<'_> {
     }
 
     /// Returns why a scheduled run must be skipped. The base or the permission may have changed since the deploy.
-    pub(super) fn base_data_skip_reason(&self, job: &App) -> Option<String> {
+    pub(super) fn base_data_skip_reason(&self, job: &App) -> Option<RunSkip> {
         let environment = self.state.environment_of(&PathId::from(&job.id))?;
         let preview = Preview::with_changes(self.state, self.protected_base(environment)?, &environment.path, &[]);
-        preview.changed_by(&job.target_version().unwrap_or(&job.current).spec).map(|_| SKIPPED.to_owned())
+        preview.changed_by(&job.target_version().unwrap_or(&job.current).spec).map(|_| RunSkip::BaseData)
     }
 
     fn protected_base<'a>(&self, environment: &'a Environment) -> Option<&'a PathId> {

@@ -60,17 +60,18 @@ impl Applier<'_> {
             return false;
         };
         let skip_message = app.run().map(|it| StoredText::RunInProgress { busy: it.number }.render(self.state));
-        let skip_message = skip_message.or_else(|| self.base_data_skip_reason(app));
-        let is_skipped = skip_message.is_some();
+        let code = if skip_message.is_some() { None } else { self.base_data_skip_reason(app) };
+        let is_skipped = skip_message.is_some() || code.is_some();
         let version = app.current.version;
         let now = (clock, self.now());
         self.change_app(id, |app| {
             let runs = Arc::make_mut(app.runs.get_or_insert_default());
             runs.ticked = tick;
-            if let Some(message) = skip_message {
+            if is_skipped {
+                let text = skip_message.unwrap_or_default();
                 let under_way = runs.open.take();
                 runs.begin(RunCause::Scheduled(tick), version, now);
-                runs.end(RunEnd { outcome: RunOutcome::Skipped, at: clock, exit_code: None, message });
+                runs.end(RunEnd { outcome: RunOutcome::Skipped, at: clock, exit_code: None, text, code });
                 runs.open = under_way;
             }
         });
@@ -132,7 +133,7 @@ impl Applier<'_> {
         };
         let deployment = app.deployment.filter(|_| outcome != RunOutcome::Succeeded).filter(waits);
         let reason = format!("run {} of job {id} {}: {message}", run.number, outcome.phrase());
-        let end = RunEnd { outcome, at: self.time(), exit_code, message };
+        let end = RunEnd { outcome, at: self.time(), exit_code, text: message, code: None };
         self.change_app(id, |app| {
             if let Some(runs) = &mut app.runs {
                 Arc::make_mut(runs).end(end);
