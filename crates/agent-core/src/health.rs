@@ -128,7 +128,7 @@ impl HealthChecker {
     }
 
     /// Probes new checks immediately and at short intervals, because requests are waiting. No failure counts earlier.
-    pub(crate) fn hurry(&mut self) {
+    pub(crate) fn probe_eagerly(&mut self) {
         for check in self.list.iter_mut().filter(|it| !it.has_result && it.regular_start.is_none()) {
             check.regular_start = Some(std::mem::replace(&mut check.due, self.since));
         }
@@ -423,7 +423,7 @@ mod tests {
     fn hurried_check_probes_often_and_counts_no_failure_earlier() {
         let mut checks =
             HealthChecker::new(&[HealthCheck { mesos: true, delay_ms: 600, ..check(0, 1) }], START, &[], 0);
-        checks.hurry();
+        checks.probe_eagerly();
         let mut asked = Vec::new();
         while checks.health() == Health::Unknown {
             let now = checks.wake_at().unwrap();

@@ -30,7 +30,7 @@ impl ReadinessProber {
     }
 
     /// Keeps the delay between probes short, because requests are waiting.
-    pub(super) fn hurry(&mut self) {
+    pub(super) fn probe_eagerly(&mut self) {
         if self.hurried_until == Timestamp(0) {
             self.hurried_until = self.due.plus_ms(WAKING_MS);
         }

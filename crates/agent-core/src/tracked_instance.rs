@@ -381,8 +381,8 @@ impl TrackedInstance {
             self.readiness_probe = self.readiness_spec().map(|it| ReadinessProber::new(it, now));
         }
         if self.assignment.gateway.as_ref().is_some_and(|it| it.is_waking) {
-            self.checks.iter_mut().chain(&mut self.port_wait).for_each(HealthChecker::hurry);
-            self.readiness_probe.iter_mut().for_each(ReadinessProber::hurry);
+            self.checks.iter_mut().chain(&mut self.port_wait).for_each(HealthChecker::probe_eagerly);
+            self.readiness_probe.iter_mut().for_each(ReadinessProber::probe_eagerly);
         }
     }
 

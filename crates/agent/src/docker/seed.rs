@@ -80,15 +80,15 @@ impl Docker {
 
     /// Removes the container and the directories that an unfinished copy left behind.
     pub(crate) async fn discard_seeds(&self, reservation: InstanceId) -> Result<(), Error> {
-        if !self.in_dirs(move |dirs| Ok(dirs.seed_staging(reservation).exists())).await? {
+        if !self.run_disk_work(move |dirs| Ok(dirs.seed_staging(reservation).exists())).await? {
             return Ok(());
         }
         self.remove_one(&container_name(reservation), true).await?;
-        self.in_dirs(move |dirs| dirs.discard_seeds(reservation)).await
+        self.run_disk_work(move |dirs| dirs.discard_seeds(reservation)).await
     }
 
     async fn new_volumes(&self, reservation: InstanceId, wanted: Vec<Seed>) -> Result<Vec<Seed>, Error> {
-        self.in_dirs(move |dirs| {
+        self.run_disk_work(move |dirs| {
             let if_new = |seed: Seed| Ok(dirs.is_new_volume(reservation, &seed.volume)?.then_some(seed));
             wanted.into_iter().map(if_new).filter_map(Result::transpose).collect()
         })
@@ -106,7 +106,7 @@ impl Docker {
     async fn copy_from_image(&self, reservation: InstanceId, image: &str, seeds: Vec<Seed>) -> Result<(), Error> {
         let name = container_name(reservation);
         self.remove_one(&name, true).await?;
-        let mounts = self.in_dirs(move |dirs| {
+        let mounts = self.run_disk_work(move |dirs| {
             dirs.discard_seeds(reservation)?;
             let stage = |seed: Seed| Ok(volume_in(&dirs.stage_seed(reservation, &seed.volume)?, seed.target));
             seeds.into_iter().map(stage).collect::<Result<Vec<Mount>, dirs::Error>>()
@@ -131,11 +131,11 @@ impl Docker {
         }
         created?;
         self.remove_one(&name, true).await?;
-        self.in_dirs(move |dirs| dirs.commit_seeds(reservation)).await
+        self.run_disk_work(move |dirs| dirs.commit_seeds(reservation)).await
     }
 
     /// Runs disk work outside the directory pool, which would report a large volume as a hung disk.
-    async fn in_dirs<T: Send + 'static>(
+    async fn run_disk_work<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Dirs) -> Result<T, dirs::Error> + Send + 'static,
     ) -> Result<T, Error> {

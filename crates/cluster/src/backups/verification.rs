@@ -16,7 +16,7 @@ const AFTER_FAILURE_MS: u64 = 60 * 60 * 1000;
 const AFTER_SKIP_MS: u64 = 30 * 60 * 1000;
 
 /// The delay after a request that left no trace, for example because the agent restarted.
-const AFTER_REQUEST_MS: u64 = 30 * 1000;
+const LOST_REQUEST_RETRY_MS: u64 = 30 * 1000;
 
 /// The longest interval at which the stores are listed while a verification runs or waits.
 const POLL_MS_MAX: u64 = 30 * 1000;
@@ -164,7 +164,9 @@ impl Assessor<'_> {
         {
             return report.with_progress(skipped.started, Status::Skipped, skipped.outcome.reason().map(str::to_owned));
         }
-        if let Some(request) = self.seen.verification_attempt.as_ref().filter(|it| is_recent(it.at, AFTER_REQUEST_MS)) {
+        if let Some(request) =
+            self.seen.verification_attempt.as_ref().filter(|it| is_recent(it.at, LOST_REQUEST_RETRY_MS))
+        {
             let status = if request.error.is_some() { Status::Skipped } else { Status::Pending };
             return report.with_progress(request.at, status, request.error.clone());
         }

@@ -424,7 +424,7 @@ impl WorkQueue {
             steps.push(Step::ShiftCanary { app: app.id.clone() });
         }
         let Some(canary) = state.running_canary(app).filter(|_| decision.launch_old > 0) else { return };
-        let old = rollout::canary::at_baseline(app, canary);
+        let old = rollout::canary::app_at_old_version(app, canary);
         let n = decision.launch_old.min(steps.launches_left(&old));
         let placed = place::place(state, room, &old, n, now);
         if placed.len() < n as usize {

@@ -350,7 +350,7 @@ pub fn missing(state: &State, app: &App, now: ClusterTime) -> u32 {
 
 /// Returns how many instances of the target version should exist now: fewer than desired while a canary runs.
 pub fn wanted_now(state: &State, app: &App) -> u32 {
-    canary::of(state, app).map_or_else(|| app.desired_count(), |it| canary::wanted_new(app, it))
+    canary::of(state, app).map_or_else(|| app.desired_count(), |it| canary::desired_new_count(app, it))
 }
 
 fn decide_counts(state: &State, app: &App, proof: &HealthGate, sets: &InstanceSets<'_>, decision: &mut Decision) {

@@ -52,8 +52,8 @@ impl State {
         let Some(target) = app.target_version().filter(|_| !app.removing && !app.is_asleep()) else { return false };
         let (canary, is_new) = (canary_counts::of(self, app), app.is_current(instance));
         let needed = match canary {
-            Some(canary) if is_new => canary_counts::wanted_new(app, canary),
-            Some(canary) => canary_counts::wanted_old(app, canary),
+            Some(canary) if is_new => canary_counts::desired_new_count(app, canary),
+            Some(canary) => canary_counts::desired_old_count(app, canary),
             None if app.is_rolling_out() && !is_new => app.limits(target).0,
             // A deployment that was paused meanwhile keeps a count without this instance.
             None => app.desired_count().max(app.instance_count_of(target)),

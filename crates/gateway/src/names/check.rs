@@ -152,7 +152,7 @@ impl Checker {
             format!("service names do not work on {source}; {reason}: {fix}")
         };
         let (resolver, mut has_probed) = (resolver_of(range), false);
-        for (bridge, containers) in host::by_bridge(&request.containers) {
+        for (bridge, containers) in host::containers_by_bridge(&request.containers) {
             let mut outcomes = containers.into_iter().map(|container| probe::from_container(container, resolver));
             match outcomes.find(|outcome| *outcome != Outcome::Impossible) {
                 Some(Outcome::Failed(reason)) => return Err(failure(&bridge, &reason)),

@@ -38,7 +38,7 @@ pub(super) fn origin(source: IpAddr) -> Origin {
 }
 
 /// Groups containers by the interface of their Docker bridge, and omits those on other networks.
-pub(super) fn by_bridge(containers: &[Container]) -> BTreeMap<String, Vec<Container>> {
+pub(super) fn containers_by_bridge(containers: &[Container]) -> BTreeMap<String, Vec<Container>> {
     let (routes, mut bridges) = (routes(), BTreeMap::<String, Vec<Container>>::new());
     for container in containers {
         if let Some(bridge) = interface_of(&routes, container.ip).filter(|name| is_docker_bridge(name)) {

@@ -27,7 +27,7 @@ pub const CALLBACK_PATH: &str = "/.ekiden/callback";
 pub const TIMEOUT_S: u64 = 30 * 60;
 
 /// The longest path and query that a visitor returns to. It must fit in a cookie.
-const RETURN_BYTES_MAX: usize = 2000;
+const RETURN_TARGET_BYTES_MAX: usize = 2000;
 
 /// The headers of a [`page`].
 pub const PAGE_HEADERS: [(&str, &str); 4] = [
@@ -100,7 +100,7 @@ impl Audience<'_> {
 /// The result starts with a slash, so appending it to an origin cannot lead to another host.
 pub fn return_target<'a>(target: &'a str, route_path: &'a str) -> &'a str {
     let is_valid = target.starts_with('/') && target.bytes().all(|byte| byte.is_ascii_graphic());
-    if is_valid && target.len() <= RETURN_BYTES_MAX { target } else { route_path }
+    if is_valid && target.len() <= RETURN_TARGET_BYTES_MAX { target } else { route_path }
 }
 
 /// Returns an HTML page with a message and an optional link, given as its text and URL. All arguments are escaped.

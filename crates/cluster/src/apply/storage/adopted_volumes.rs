@@ -36,8 +36,9 @@ impl Applier<'_> {
         let has_other_data = volumes.any(|it| is_later(it.id) || it.holder.is_some_and(is_later));
         let is_awaited = app.missing.iter().any(|it| it.id == volume && !it.is_being_replaced);
         let is_importing = app.running_import().is_some_and(|it| it.entry >= unknown_since);
-        ((has_other_data && !is_awaited) || is_importing)
-            .then_some("the app has been given other data since; adopting the orphan would go back to older data")
+        ((has_other_data && !is_awaited) || is_importing).then_some(
+            "the app's data was replaced after the orphan started, so adopting it would go back to older data",
+        )
     }
 
     /// Makes an orphan's volume active. Returns whether it is an addition to the app's active volumes.

@@ -197,8 +197,8 @@ impl Applier<'_> {
 }
 
 impl State {
-    /// Ends the moves of a backup. One may have finished since, so its copy is left on its node. The agent reports
-    /// the copy if the app has used it.
+    /// Fails the volume moves that were running when the restored backup was taken. One may have finished since, so
+    /// its copy is left on its node. The agent reports the copy if the app has used it.
     pub(crate) fn forget_moves(&mut self) {
         let running = self.apps().filter_map(|app| Some((app.id.clone(), app.running_move()?.clone())));
         for (id, current) in running.collect::<Vec<_>>() {

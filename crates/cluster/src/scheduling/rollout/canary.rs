@@ -3,7 +3,7 @@
 //! The two versions are kept like two apps: the old one at its full size, and the new one at the size of the current
 //! step. The limits of a rolling update apply only after the last step.
 
-pub(crate) use crate::state::canary_counts::{of, wanted_new, wanted_old};
+pub(crate) use crate::state::canary_counts::{desired_new_count, desired_old_count, of};
 
 use super::{Decision, HealthGate, InstanceSets, KindSubset, classify, count_instances, in_stop_order};
 use crate::scheduling::launch_hold::LaunchHold;
@@ -25,8 +25,11 @@ impl Pool {
     /// Returns the pool of the new or of the old version, as of `now`.
     pub(crate) fn of(state: &State, app: &App, canary: &Canary, is_new: bool, now: ClusterTime) -> Self {
         let sets = classify(state, app, now);
-        let (instances, wanted) =
-            if is_new { (&sets.new, wanted_new(app, canary)) } else { (&sets.old, wanted_old(app, canary)) };
+        let (instances, wanted) = if is_new {
+            (&sets.new, desired_new_count(app, canary))
+        } else {
+            (&sets.old, desired_old_count(app, canary))
+        };
         Self::count(state, app, &HealthGate::of(state, app, now), instances, wanted)
     }
 
@@ -84,7 +87,7 @@ impl Pool {
 }
 
 /// Returns the app as placement must see it to replace an old instance.
-pub(crate) fn at_baseline(app: &App, canary: &Canary) -> App {
+pub(crate) fn app_at_old_version(app: &App, canary: &Canary) -> App {
     App { held: Some(Held { at: Some(canary.baseline), keeps: None }), ..app.clone() }
 }
 
@@ -108,8 +111,8 @@ pub(super) fn decide_counts(
     sets: &InstanceSets<'_>,
     decision: &mut Decision,
 ) {
-    let new = Pool::count(state, app, proof, &sets.new, wanted_new(app, canary));
-    let old = Pool::count(state, app, proof, &sets.old, wanted_old(app, canary));
+    let new = Pool::count(state, app, proof, &sets.new, desired_new_count(app, canary));
+    let old = Pool::count(state, app, proof, &sets.old, desired_old_count(app, canary));
     decision.shifts_canary = next_phase(canary, &new, proof.now).is_some();
     (decision.missing, decision.launch, decision.launch_old) = (new.missing(), new.missing(), old.missing());
     if decision.launch > 0
