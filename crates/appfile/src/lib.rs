@@ -15,7 +15,7 @@
 //! | `services` | expands `use` |
 //! | `shorten` | converts a definition to short forms |
 //! | `patch` | edits keys in place, as a diff |
-//! | `text_edit` | sets a key in a file's text |
+//! | [`text_edit`] | sets and removes keys in a file's text |
 //! | `foreign_keys` | hints for the keys of other tools |
 //! | `secrets` | checks how an app declares and uses secrets |
 //! | `names` | lists and describes the keys |
@@ -35,6 +35,7 @@ pub mod files;
 pub mod input;
 pub mod promotion;
 pub mod text;
+pub mod text_edit;
 
 mod build;
 mod diagnostic;
@@ -52,7 +53,6 @@ mod services;
 mod settings;
 mod shorten;
 mod sources;
-mod text_edit;
 mod tree;
 mod units;
 mod version;

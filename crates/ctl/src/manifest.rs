@@ -3,7 +3,6 @@
 pub(crate) mod compat;
 pub(crate) mod deploy_request;
 pub(crate) mod directory;
-pub(crate) mod edit;
 pub(crate) mod encrypted_secrets;
 pub(crate) mod file;
 pub(crate) mod mounted_files;

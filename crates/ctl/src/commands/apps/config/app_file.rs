@@ -2,9 +2,9 @@
 
 use super::variables::{self, Change};
 use crate::error::{Error, Kind, Result};
-use crate::manifest::{edit, file};
+use crate::manifest::file;
 use crate::text;
-use appfile::{Node, Overrides};
+use appfile::{Node, Overrides, text_edit};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -82,8 +82,8 @@ impl AppFile {
                 }
                 let path: Vec<&str> = path.iter().map(String::as_str).collect();
                 let edited = match value_at_path {
-                    Some(value) => edit::set(&self.text, &path, value),
-                    None => edit::remove(&self.text, &path),
+                    Some(value) => text_edit::set(&self.text, &path, value),
+                    None => text_edit::remove(&self.text, &path),
                 };
                 self.text = edited.ok_or_else(|| self.cannot_edit(name))?;
             }

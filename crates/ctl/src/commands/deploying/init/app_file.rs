@@ -1,6 +1,6 @@
 //! Writes the text of a starter app file.
 
-use crate::manifest::edit::scalar;
+use appfile::text_edit::scalar;
 
 /// Everything that a starter app file contains.
 #[derive(Clone, Debug, Default)]
