@@ -72,7 +72,7 @@ pub(super) fn apps(root: Node, requested: &Overrides, faults: &mut Vec<Diagnosti
         }
         services.connect(&mut app, &id, &group, version, faults);
         let build = build::take(&mut app, &id, faults);
-        let mut warnings = unpublished(&app, version);
+        let mut warnings = if version == Version::V1 { unpublished(&app) } else { Vec::new() };
         secrets::check_declarations(&app, faults);
         (if version == Version::V1 { &mut warnings } else { &mut *faults }).extend(secrets::undeclared(&app));
         version.add_defaults(&mut app);

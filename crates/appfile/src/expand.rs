@@ -7,12 +7,13 @@ mod exec_health;
 mod files;
 mod ingress;
 
+use super::aliases;
 use super::diagnostic::Diagnostic;
 use super::foreign_keys;
 use super::names::{self, Table};
 use super::ports::{add_setting, is_on_named_network, keep_unpublished};
 use super::settings;
-use super::tree::{Data, Field, Node, Position};
+use super::tree::{Data, Field, Node, Position, insert_at};
 use super::units::{self, CapacityKind};
 use wire::definition::{FIELDS, nearest};
 use wire::settings::{AppSettings, Declaration};
@@ -114,9 +115,9 @@ impl Expander<'_> {
         };
         let mut valid = Vec::new();
         for field in fields {
-            let name = names::current(&short.name, &field.name);
+            let name = aliases::current(&short.name, &field.name);
             let is_other_spelling =
-                |other: &Field| other.name != field.name && names::current(&short.name, &other.name) == name;
+                |other: &Field| other.name != field.name && aliases::current(&short.name, &other.name) == name;
             if !known.contains(&name) {
                 self.faults.push(unknown_field(field, known));
             } else if name != field.name && fields.iter().any(is_other_spelling) {
@@ -682,30 +683,6 @@ impl Port {
         let own = [("name", Node::text(at, name)), (number, Node::number(at, inside))];
         let fields = own.into_iter().chain(extra);
         Node::new(at, Data::Map(fields.map(|(name, node)| Field { name: name.to_owned(), at, node }).collect()))
-    }
-}
-
-/// Inserts `node` at `path` unless that is already set. Returns whether it did.
-pub(super) fn insert_at(fields: &mut Vec<Field>, at: Position, path: &[&str], node: Node) -> bool {
-    let [name, rest @ ..] = path else { return false };
-    let index = fields.iter().position(|it| it.name == *name).unwrap_or_else(|| {
-        fields.push(Field { name: (*name).to_owned(), at, node: Node::new(at, Data::Null) });
-        fields.len() - 1
-    });
-    let there = &mut fields[index].node;
-    if rest.is_empty() {
-        let is_free = there.is_null();
-        if is_free {
-            *there = node;
-        }
-        return is_free;
-    }
-    if there.is_null() {
-        *there = Node::new(at, Data::Map(Vec::new()));
-    }
-    match &mut there.data {
-        Data::Map(inner) => insert_at(inner, at, rest, node),
-        _ => false,
     }
 }
 

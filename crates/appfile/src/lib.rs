@@ -4,7 +4,8 @@
 //! |---|---|
 //! | `tree` | parses text into a tree with source positions |
 //! | `document` | file layouts, defaults and environments |
-//! | `version` | adds the defaults of version 2, and upgrades files |
+//! | `version` | adds the defaults of version 2 |
+//! | `upgrade` | rewrites version 1 files for version 2 |
 //! | `expand` | expands short forms |
 //! | `settings` | reads, writes and describes the settings that `wire::settings` declares |
 //! | `build` | parses `build` |
@@ -13,12 +14,12 @@
 //! | `ports` | warns about unpublished ports |
 //! | `release` | generates the job for `release` |
 //! | `services` | expands `use` |
-//! | `shorten` | converts a definition to short forms |
+//! | `shorten`, `export` | convert a definition to short forms |
 //! | `patch` | edits keys in place, as a diff |
 //! | [`text_edit`] | sets and removes keys in a file's text |
 //! | `foreign_keys` | hints for the keys of other tools |
 //! | `secrets` | checks how an app declares and uses secrets |
-//! | `names` | lists and describes the keys |
+//! | `names`, `aliases` | list and describe the keys, and their former names |
 //! | `units` | sizes, durations and percentages |
 //! | `diagnostic` | formats errors |
 //! | `schema` | the JSON Schema for editors |
@@ -37,10 +38,12 @@ pub mod promotion;
 pub mod text;
 pub mod text_edit;
 
+mod aliases;
 mod build;
 mod diagnostic;
 mod document;
 mod expand;
+mod export;
 mod foreign_keys;
 mod names;
 mod patch;
@@ -55,23 +58,25 @@ mod shorten;
 mod sources;
 mod tree;
 mod units;
+mod upgrade;
 mod version;
 
 pub use build::{Build, BuildArg, BuildSecret, LOCAL_REGISTRY, Recipe, is_remote_context, local_repository};
 pub use diagnostic::Diagnostic;
 pub use document::{App, Overrides, has_environments, project_of, set_image};
+pub use export::{export, export_as};
 pub use names::{Key, TABLES, Table};
 pub use patch::Patch;
 pub use report::{FileError, diagnostics_error, in_file_terms};
 pub use schema::schema;
-pub use services::{Declaration, Templates, built_in_services};
+pub use services::{Declaration, Templates};
 pub use settings::key_path;
-pub use shorten::{build_app_file, build_app_file_as, export, export_as, in_order, shorten, size, to_yaml};
+pub use shorten::{build_app_file, build_app_file_as, in_order, shorten, size, to_yaml};
 pub use sources::BuildSources;
 pub use tree::{Data, Field, Node, Position, aliased_values, parse};
 pub use units::{mebibytes, time};
+pub use upgrade::upgrade_file;
 pub use version::Version;
-pub use version::upgrade::upgrade_file;
 
 use serde_json::Value;
 use std::time::Duration;
@@ -85,6 +90,14 @@ pub fn read(text: &str, requested: &Overrides) -> (Vec<App>, Vec<Diagnostic>) {
         Ok(root) => (document::apps(root, requested, &mut faults), faults),
         Err(fault) => (Vec::new(), vec![fault]),
     }
+}
+
+/// Returns a service of each built-in type, with and without replicas if it has them.
+pub fn built_in_services() -> Vec<App> {
+    let overrides = Overrides::default();
+    let declarations = services::all_declarations(&overrides.templates);
+    let apps = |declaration: &String| read(&format!("id: /app\nuse: {{ service: {{ {declaration} }} }}"), &overrides).0;
+    declarations.iter().flat_map(apps).filter(|app| app.service.is_some()).collect()
 }
 
 /// Returns the definition of a job that runs `command` once, based on an app as the API returns it.

@@ -1,9 +1,7 @@
 //! Ports that are not published on the node: those with `host: false`, and on a named network those without a `host`.
 
 use super::diagnostic::Diagnostic;
-use super::expand::insert_at;
-use super::tree::{Data, Field, Node, Position};
-use super::version::Version;
+use super::tree::{Data, Field, Node, Position, insert_at};
 use wire::settings::{Declaration, PortSettings};
 
 /// Keeps a bridge port unpublished, whatever its labels say.
@@ -48,8 +46,8 @@ pub(super) fn is_on_named_network(fields: &[Field]) -> bool {
 
 /// Returns a warning for each short-form port that is implicitly unpublished in a version 1 file, where most ports
 /// are published.
-pub(super) fn unpublished(app: &Node, version: Version) -> Vec<Diagnostic> {
-    if version != Version::V1 || !is_on_named_network(app.fields().unwrap_or_default()) {
+pub(super) fn unpublished(app: &Node) -> Vec<Diagnostic> {
+    if !is_on_named_network(app.fields().unwrap_or_default()) {
         return Vec::new();
     }
     let ports = app.get("ports").and_then(Node::fields).unwrap_or_default();

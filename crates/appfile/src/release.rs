@@ -1,9 +1,9 @@
 //! Generates the release job, which runs before each new version of an app.
 
 use super::diagnostic::Diagnostic;
-use super::expand::{expand, insert_at};
+use super::expand::expand;
 use super::settings;
-use super::tree::{Data, Field, Node, Position};
+use super::tree::{Data, Field, Node, Position, insert_at};
 use wire::definition::{APP_ONLY_PARAMETERS, ReleaseCommand};
 use wire::settings::{AppSettings, Entry, SettingsTable as _};
 

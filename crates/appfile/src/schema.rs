@@ -1,5 +1,6 @@
 //! The JSON Schema of app files, for completion and validation in editors.
 
+use super::aliases::ALIASES;
 use super::names::{self, Key, Table};
 use super::settings;
 use serde_json::{Map, Value, json};
@@ -163,8 +164,7 @@ fn object(table: Table, own: &dyn Fn(&str) -> Value) -> Value {
     };
     let fields: Map<String, Value> = table.keys().map(described).collect();
     // Editors accept a former name that is given as a pattern, but do not suggest it.
-    let former =
-        names::ALIASES.iter().filter(|it| fields.contains_key(it.1)).map(|it| (format!("^{}$", it.2), of(it.1)));
+    let former = ALIASES.iter().filter(|it| fields.contains_key(it.1)).map(|it| (format!("^{}$", it.2), of(it.1)));
     let patterns: Map<String, Value> = [("^x-".to_owned(), json!({}))].into_iter().chain(former).collect();
     json!({ "type": "object", "properties": fields, "patternProperties": patterns, "additionalProperties": false })
 }

@@ -9,9 +9,8 @@ pub use declaration::Declaration;
 pub use templates::Templates;
 
 use super::diagnostic::Diagnostic;
-use super::expand::insert_at;
-use super::tree::{Data, Field, Node};
-use super::{App, Overrides, Version};
+use super::tree::{Data, Field, Node, insert_at};
+use super::version::Version;
 use std::collections::{BTreeMap, BTreeSet};
 use templates::Template;
 use wire::definition::{
@@ -29,18 +28,15 @@ const READ_URL_SUFFIX: &str = "_READ_URL";
 /// Each service is a dependency, and an app can have this many.
 const SERVICES_MAX: usize = 256;
 
-/// Returns a service of each built-in type, with and without replicas if it has them.
-pub fn built_in_services() -> Vec<App> {
-    let overrides = Overrides::default();
+/// Returns the keys of a `use` entry for each type, with and without replicas if it has them.
+pub(super) fn all_declarations(templates: &Templates) -> Vec<String> {
     let mut declarations = Vec::new();
-    for kind in overrides.templates.names() {
+    for kind in templates.names() {
         declarations.push(format!("type: {kind}"));
-        let replicas = overrides.templates.get(kind).and_then(|template| template.replicas.as_ref());
+        let replicas = templates.get(kind).and_then(|template| template.replicas.as_ref());
         declarations.extend(replicas.map(|_| format!("type: {kind}, replicas: 1")));
     }
-    let apps =
-        |declaration: &String| crate::read(&format!("id: /app\nuse: {{ service: {{ {declaration} }} }}"), &overrides).0;
-    declarations.iter().flat_map(apps).filter(|app| app.service.is_some()).collect()
+    declarations
 }
 
 /// Rewrites each `NAME: TYPE:VERSION` in an app's `use` as a map, so that an override of another key keeps the type.

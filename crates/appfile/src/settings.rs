@@ -4,8 +4,7 @@
 
 mod collections;
 
-use super::expand::insert_at;
-use super::tree::{Data, Field, Node, Position};
+use super::tree::{Data, Field, Node, Position, insert_at};
 use super::units::{self, time};
 use serde_json::{Value, json};
 use wire::settings::{Declaration, Kind, PortSettings, SECONDS_MAX, SettingsTable as _, Target};

@@ -10,7 +10,6 @@ use super::ports::unpublished;
 use super::tree::{Node, Position};
 use super::units::time;
 use super::version::Version;
-use super::version::upgrade::upgrade_app;
 use serde::ser::{Serialize, SerializeMap as _, SerializeSeq as _, Serializer};
 use serde_json::{Map, Value, json};
 use serde_saphyr::{FlowMap, FlowSeq};
@@ -19,7 +18,7 @@ use wire::parse::Problems;
 use wire::settings::{AppSettings, PortSettings};
 use wire::v2;
 
-type Fields = Map<String, Value>;
+pub(super) type Fields = Map<String, Value>;
 
 /// The output order of fields. Other fields follow.
 const ORDER: [&str; 33] = [
@@ -60,52 +59,6 @@ const ORDER: [&str; 33] = [
 
 /// Fields whose entries have no defaults to prune.
 const UNPRUNED_FIELDS: [&str; 3] = ["args", "env", "labels"];
-
-/// Converts a definition to an entry for [`build_app_file`], keeping its ID.
-///
-/// # Errors
-///
-/// Fails if the definition is invalid.
-pub fn export(definition: &Fields) -> Result<Fields, Problems> {
-    export_as(definition, Version::V2)
-}
-
-/// Converts a definition to an entry for [`build_app_file_as`] with the same version.
-///
-/// # Errors
-///
-/// Fails if the definition is invalid.
-pub fn export_as(definition: &Fields, version: Version) -> Result<Fields, Problems> {
-    // The files need no shortening, which would copy them for each field, and may still name their sources.
-    let mut app = definition.clone();
-    let mut files = app.shift_remove(crate::files::KEY);
-    for file in files.iter_mut().filter_map(Value::as_object_mut).flat_map(Map::values_mut) {
-        if let Some(source) = file.get("source").filter(|_| file.get("mode").is_none()) {
-            *file = source.clone();
-        }
-    }
-    let mut app = match version {
-        Version::V1 => shorten_without_newer_keys(&app)?,
-        Version::V2 => upgrade_app(shorten(&app)?),
-    };
-    app.extend(files.map(|files| (crate::files::KEY.to_owned(), files)));
-    Ok(in_order(app))
-}
-
-/// Like [`shorten`], but keeps as labels the settings that version 2 and the Compose import add by default. The CLI of
-/// 0.3.0 has no keys for them.
-fn shorten_without_newer_keys(definition: &Fields) -> Result<Fields, Problems> {
-    let declared = &wire::settings::AppSettings::DECLARED;
-    let names = [declared.runtime_env.label, declared.seeded_volumes.label, declared.require_service_names.label];
-    let mut app = definition.clone();
-    let kept: Fields =
-        names.iter().filter_map(|name| app.get_mut("labels")?.as_object_mut()?.shift_remove_entry(*name)).collect();
-    let mut app = shorten(&app)?;
-    for (name, value) in kept {
-        app.entry("labels").or_insert(Value::Null)[name] = value;
-    }
-    Ok(app)
-}
 
 /// Converts a definition to the short forms of version 1, keeping its ID.
 ///
@@ -191,7 +144,7 @@ fn paths(value: &Value, at: &str) -> Vec<String> {
 fn has_warnings(app: &Fields) -> bool {
     let has_short_ports = app.get("ports").is_some_and(Value::is_object);
     let app = || Node::from_json(Position::default(), &Value::Object(app.clone()));
-    has_short_ports && !unpublished(&app(), Version::V1).is_empty()
+    has_short_ports && !unpublished(&app()).is_empty()
 }
 
 /// Shortens the image, network and ports, which depend on each other.

@@ -4,9 +4,9 @@ mod limits;
 
 pub use limits::aliased_values;
 
+use super::aliases;
 use super::diagnostic::Diagnostic;
 pub use super::diagnostic::Position;
-use super::names;
 use crate::input::{self, MAX_DEPTH, MAX_VALUES};
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Number, Value};
@@ -208,8 +208,8 @@ impl Node {
     /// Renames the keys that `over` sets under their other name, so that a merge overrides them.
     fn spelled_like(mut self, over: &Field) -> Self {
         let Data::Map(fields) = &mut self.data else { return self };
-        for &(form, current, _) in names::ALIASES.iter().filter(|(form, ..)| *form == over.name) {
-            let is_this_key = |field: &Field| names::current(form, &field.name) == current;
+        for &(form, current, _) in aliases::ALIASES.iter().filter(|(form, ..)| *form == over.name) {
+            let is_this_key = |field: &Field| aliases::current(form, &field.name) == current;
             if let Some(overriding) = over.node.fields().unwrap_or_default().iter().find(|field| is_this_key(field))
                 && !fields.iter().any(|field| field.name == overriding.name)
                 && let Some(field) = fields.iter_mut().find(|field| is_this_key(field))
@@ -301,6 +301,30 @@ fn yaml_error(err: &serde_saphyr::Error) -> Diagnostic {
         _ => format!("invalid YAML: {why}"),
     };
     Diagnostic::new(Position { length: place.length.max(1), ..place }, what)
+}
+
+/// Inserts `node` at `path` unless that is already set. Returns whether it did.
+pub(super) fn insert_at(fields: &mut Vec<Field>, at: Position, path: &[&str], node: Node) -> bool {
+    let [name, rest @ ..] = path else { return false };
+    let index = fields.iter().position(|it| it.name == *name).unwrap_or_else(|| {
+        fields.push(Field { name: (*name).to_owned(), at, node: Node::new(at, Data::Null) });
+        fields.len() - 1
+    });
+    let there = &mut fields[index].node;
+    if rest.is_empty() {
+        let is_free = there.is_null();
+        if is_free {
+            *there = node;
+        }
+        return is_free;
+    }
+    if there.is_null() {
+        *there = Node::new(at, Data::Map(Vec::new()));
+    }
+    match &mut there.data {
+        Data::Map(inner) => insert_at(inner, at, rest, node),
+        _ => false,
+    }
 }
 
 fn place(it: &Location) -> Position {

@@ -1,14 +1,11 @@
 //! The versions of the app file language, and the defaults that version 2 adds.
 //!
 //! A version only selects defaults. They are written into an app before it is expanded, so the resulting definition
-//! means the same to every client. [`upgrade`] does the reverse, and must follow each change here.
-
-pub(crate) mod upgrade;
+//! means the same to every client. [`crate::upgrade`] does the reverse, and must follow each change here.
 
 use super::diagnostic::Diagnostic;
-use super::expand::insert_at;
 use super::ports::is_on_named_network;
-use super::tree::{Data, Field, Node, Position};
+use super::tree::{Data, Field, Node, Position, insert_at};
 use super::units;
 use serde_json::json;
 use wire::settings::{AppSettings, PortSettings};

@@ -152,6 +152,17 @@ pub fn relative_path(path: &Path, dir: &Path) -> String {
     if relative.as_os_str().is_empty() { ".".to_owned() } else { relative.display().to_string() }
 }
 
+/// Returns whether the Compose file defines a health check for the service.
+pub(super) fn has_check(service: &Node) -> bool {
+    service.get("healthcheck").is_some_and(|it| it.get("test").is_some() && !is_check_disabled(it))
+}
+
+/// Returns whether a `healthcheck` turns the check off.
+pub(super) fn is_check_disabled(check: &Node) -> bool {
+    let test = check.get("test").filter(|it| it.as_written().is_none()).map(texts).unwrap_or_default();
+    check.get("disable").is_some_and(is_true) || test.first().is_some_and(|it| it == "NONE")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

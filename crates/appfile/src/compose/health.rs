@@ -1,6 +1,6 @@
 //! Converts a service's `healthcheck`.
 
-use super::forms::{is_true, seconds, texts};
+use super::forms::{is_check_disabled, seconds, texts};
 use super::service::AppBuilder;
 use crate::{Field, Node};
 use serde_json::{Map, Value, json};
@@ -16,7 +16,7 @@ impl AppBuilder<'_> {
         for key in node.fields().unwrap_or_default() {
             self.log.imported(key);
             let value = match key.name.as_str() {
-                _ if is_disabled(node) => continue,
+                _ if is_check_disabled(node) => continue,
                 "test" => self.health_command(key).map(|it| ("command", it)),
                 // Docker reads zero as its default.
                 "interval" | "timeout" if seconds(&key.node) == Some(0) => continue,
@@ -39,7 +39,7 @@ impl AppBuilder<'_> {
             health.insert("maxFailures".to_owned(), 0.into());
             self.put("health", Value::Object(health));
             self.put("routeUnhealthy", true);
-        } else if node.get("test").is_none() && !is_disabled(node) {
+        } else if node.get("test").is_none() && !is_check_disabled(node) {
             let key = Field { name: "healthcheck".to_owned(), at: node.at, node: node.clone() };
             self.skip(
                 &key,
@@ -67,14 +67,4 @@ impl AppBuilder<'_> {
             _ => None,
         }
     }
-}
-
-/// Returns whether the Compose file defines a health check for the service.
-pub(super) fn has_check(service: &Node) -> bool {
-    service.get("healthcheck").is_some_and(|it| it.get("test").is_some() && !is_disabled(it))
-}
-
-fn is_disabled(check: &Node) -> bool {
-    let test = check.get("test").filter(|it| it.as_written().is_none()).map(texts).unwrap_or_default();
-    check.get("disable").is_some_and(is_true) || test.first().is_some_and(|it| it == "NONE")
 }

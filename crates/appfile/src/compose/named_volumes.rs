@@ -3,25 +3,14 @@
 use super::forms::name;
 use super::log::ImportLog;
 use super::mounts::Mount;
-use super::service::AppBuilder;
+use super::service::{AppBuilder, NamedMount};
 use super::write::ImportedApp;
-use crate::{Node, Position};
+use crate::Node;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of other apps that a message names.
 const NAMES_SHOWN: usize = 5;
-
-/// A service's mount of a named volume.
-pub(super) struct NamedMount {
-    at: Position,
-    /// The volume's name in the Compose file.
-    source: String,
-    /// Its key in the app's `volumes`.
-    key: String,
-    read_only: bool,
-    has_driver: bool,
-}
 
 impl AppBuilder<'_> {
     /// Converts a named volume to a volume of this app. [`share`] then leaves only one app with its `size`.

@@ -3,8 +3,7 @@
 //! Only some Compose files say so. `restart: "no"` does not, because it is also the default for servers. The rest is a
 //! guess, which the import reports. A wrong guess fails the deploy: a job never ends, or an app keeps exiting.
 
-use super::forms::{is_true, texts};
-use super::health::has_check;
+use super::forms::{has_check, is_true, texts};
 use super::mentions::Mentions;
 use super::relations::{Condition, dependencies};
 use crate::{Field, Node};

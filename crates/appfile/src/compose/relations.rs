@@ -3,10 +3,8 @@
 //! A service that waits for another's health or completion gets it in `dependencies`, and so deploys in a later step. One
 //! that waits only for the start gets it in `startsAfter`, and must not deploy in an earlier step than the other.
 
-use super::forms::{boolean, items, name, pairs};
-use super::health::has_check;
+use super::forms::{boolean, has_check, items, name, pairs};
 use super::log::ImportLog;
-use super::service::AppBuilder;
 use crate::{Field, Node, Position};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -102,6 +100,19 @@ impl Relations {
         self.aliases.get(service).into_iter().flatten().map(String::as_str)
     }
 
+    /// Returns the apps that must be deployed before a service, and those that must only have started.
+    pub(super) fn awaited_by(&self, service: &str) -> (Vec<String>, Vec<String>) {
+        let all = self.dependencies.get(service).map(Vec::as_slice).unwrap_or_default();
+        let (started, awaited): (Vec<_>, Vec<_>) = all.iter().partition(|it| it.condition == Condition::Started);
+        let before = self.steps.get(service).and_then(|it| it.1.as_ref());
+        let mut seen = BTreeSet::new();
+        let mut new_name = |target: &String| seen.insert(target.clone()).then(|| name(target));
+        let awaited: Vec<String> =
+            awaited.iter().map(|it| &it.target).chain(before).filter_map(&mut new_name).collect();
+        let started: Vec<String> = started.iter().map(|it| &it.target).filter_map(&mut new_name).collect();
+        (awaited, started)
+    }
+
     /// Visits each service after its dependencies. Those that are never visited are on a cycle or behind one.
     fn number_steps(&mut self, log: &mut ImportLog) {
         let mut open: BTreeMap<&String, usize> = self.dependencies.iter().map(|(it, all)| (it, all.len())).collect();
@@ -152,25 +163,4 @@ fn check(dependency: &Dependency, is_checked: Option<bool>, log: &mut ImportLog)
         Some(_) => {}
     }
     is_checked.is_some()
-}
-
-impl AppBuilder<'_> {
-    /// Writes what the app waits for.
-    pub(super) fn dependencies(&mut self) {
-        let relations = &self.project.relations;
-        let all = relations.dependencies.get(self.service).map(Vec::as_slice).unwrap_or_default();
-        let (started, awaited): (Vec<_>, Vec<_>) = all.iter().partition(|it| it.condition == Condition::Started);
-        let before = relations.steps.get(self.service).and_then(|it| it.1.as_ref());
-        let mut seen = BTreeSet::new();
-        let mut new_name = |target: &String| seen.insert(target.clone()).then(|| name(target));
-        let awaited: Vec<String> =
-            awaited.iter().map(|it| &it.target).chain(before).filter_map(&mut new_name).collect();
-        let started: Vec<String> = started.iter().map(|it| &it.target).filter_map(&mut new_name).collect();
-        if !awaited.is_empty() {
-            self.put("dependencies", awaited);
-        }
-        if !started.is_empty() {
-            self.put("startsAfter", started.join(","));
-        }
-    }
 }

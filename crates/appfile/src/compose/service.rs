@@ -66,11 +66,22 @@ pub(super) struct AppBuilder<'a> {
     pub(super) log: &'a mut ImportLog,
     pub(super) fields: Map<String, Value>,
     /// Its mounts of named volumes.
-    pub(super) named_mounts: Vec<super::named_volumes::NamedMount>,
+    pub(super) named_mounts: Vec<NamedMount>,
     /// Docker parameters.
     pub(super) parameters: Vec<(&'static str, String)>,
     /// Comments for the app file, by the field that they precede. An empty name means the app itself.
     pub(super) comments: Vec<(&'static str, String)>,
+}
+
+/// A service's mount of a named volume.
+pub(super) struct NamedMount {
+    pub(super) at: Position,
+    /// The volume's name in the Compose file.
+    pub(super) source: String,
+    /// Its key in the app's `volumes`.
+    pub(super) key: String,
+    pub(super) read_only: bool,
+    pub(super) has_driver: bool,
 }
 
 /// Keys that map to a repeatable Docker parameter.
@@ -498,6 +509,17 @@ impl<'a> AppBuilder<'a> {
             let listed: Vec<Value> =
                 parameters.into_iter().map(|(key, value)| json!({ "key": key, "value": value })).collect();
             self.docker("parameters", listed);
+        }
+    }
+
+    /// Writes what the app waits for.
+    fn dependencies(&mut self) {
+        let (awaited, started) = self.project.relations.awaited_by(self.service);
+        if !awaited.is_empty() {
+            self.put("dependencies", awaited);
+        }
+        if !started.is_empty() {
+            self.put("startsAfter", started.join(","));
         }
     }
 }

@@ -2,7 +2,6 @@
 
 use super::Expander;
 use crate::diagnostic::Diagnostic;
-use crate::files::KEY;
 use crate::tree::{Data, Field, Node};
 use crate::{names, settings};
 use std::collections::BTreeSet;
@@ -11,7 +10,7 @@ use wire::settings::{AppSettings, SettingValue as _, Words};
 impl Expander<'_> {
     /// Expands `/path: ./source`. [`crate::files::resolve`] reads the sources later.
     pub(super) fn files(&mut self) {
-        let Some(files) = self.take(KEY) else { return };
+        let Some(files) = self.take("files") else { return };
         let Some(fields) = files.node.fields() else {
             let what = format!("`files` must be a map by path in the container, but is {}", files.node.kind());
             let hint = "write `files: { /etc/nginx/nginx.conf: ./nginx.conf }`";

@@ -3,9 +3,9 @@
 use super::replicas;
 use super::templates::{Template, Templates};
 use crate::diagnostic::{Diagnostic, Position};
-use crate::expand::{insert_at, unknown_field};
+use crate::expand::unknown_field;
 use crate::names;
-use crate::tree::{Data, Field, Node};
+use crate::tree::{Data, Field, Node, insert_at};
 use crate::units;
 use serde_json::Value;
 use wire::definition::{PASSWORD_SUFFIX, nearest};
@@ -128,7 +128,7 @@ impl Declaration {
             }
         }
         let mut app = template.app.clone();
-        if let Some(replicas) = replicas::requested(&self.settings, kind, &major, template)? {
+        if let Some(replicas) = replicas::requested(&self.settings, kind, &major, template.replicas.as_ref())? {
             crate::settings::insert(&mut over, at, &AppSettings::DECLARED.replica_command, &replicas.command);
             app = app.merged(replicas.app.clone());
         }

@@ -1,6 +1,5 @@
 //! `replicas` in `use`, and the part of a template that supports it.
 
-use super::templates::Template;
 use crate::diagnostic::Diagnostic;
 use crate::expand::unknown_field;
 use crate::tree::Node;
@@ -46,10 +45,10 @@ pub(super) fn requested<'a>(
     settings: &Node,
     kind: &str,
     major: &str,
-    template: &'a Template,
+    template: Option<&'a ReplicaTemplate>,
 ) -> Result<Option<&'a ReplicaTemplate>, Diagnostic> {
     let Some(count) = settings.get("replicas") else { return Ok(None) };
-    let Some(replicas) = &template.replicas else {
+    let Some(replicas) = template else {
         let hint = "remove `replicas`; only postgres has them, unless a template replaces its `run`";
         return Err(Diagnostic::new(count.at, format!("{kind} has no replicas")).hint(hint));
     };
