@@ -3,6 +3,7 @@
 //! Each rule is a function from its input to a list of violations, so that it can be tested with a bad example. The
 //! examples are built with `concat!` so that this file passes the rules.
 
+mod cycles;
 mod links;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -129,11 +130,6 @@ fn the_cli_does_not_depend_on_the_state_machine() {
 }
 
 #[test]
-fn modules_have_no_cycles() {
-    assert_eq!(module_cycles(&sources()), NOTHING);
-}
-
-#[test]
 fn binaries_and_tests_use_the_same_features() {
     assert_eq!(built_twice(&features("normal,build"), &features("normal,build,dev")), NOTHING);
 }
@@ -229,50 +225,6 @@ fn impure(reached: &BTreeSet<String>) -> Vec<String> {
         .filter(|library| reached.contains(**library))
         .map(|library| format!("a pure crate depends on {library}"))
         .collect()
-}
-
-/// Returns the dependency cycles among each crate's top-level modules.
-fn module_cycles(files: &[File]) -> Vec<String> {
-    let mut needs: BTreeMap<(&str, &str), BTreeSet<&str>> = BTreeMap::new();
-    for file in files.iter().filter(|it| it.is("rs")) {
-        let Some((name, path)) = file.path.strip_prefix("crates/").and_then(|it| it.split_once("/src/")) else {
-            continue;
-        };
-        let module = path.split(['/', '.']).next().unwrap_or_default();
-        // Skip test code, and the crate root, which refers to every module.
-        if !path.contains("test") && !matches!(module, "lib" | "main") {
-            needs.entry((name, module)).or_default().extend(referenced_modules(&file.text));
-        }
-    }
-    let mut found = BTreeSet::new();
-    for (name, module) in needs.keys() {
-        let reached = |from: &str| {
-            let (mut open, mut seen) = (vec![from.to_owned()], BTreeSet::new());
-            while let Some(it) = open.pop() {
-                for it in needs.get(&(*name, it.as_str())).into_iter().flatten().filter(|next| **next != it) {
-                    if seen.insert(*it) {
-                        open.push((*it).to_owned());
-                    }
-                }
-            }
-            seen
-        };
-        let round: Vec<_> = reached(module).into_iter().filter(|it| reached(it).contains(module)).collect();
-        if round.len() > 1 {
-            found.insert(format!("{name}: {}", round.join(", ")));
-        }
-    }
-    found.into_iter().collect()
-}
-
-/// Returns the top-level modules that a source refers to, outside its tests and comments.
-fn referenced_modules(text: &str) -> impl Iterator<Item = &str> {
-    let code = text.split("#[cfg(test)]").next().unwrap_or_default();
-    let code = code.lines().filter(|line| !line.trim_start().starts_with("//"));
-    code.flat_map(|line| line.split("crate::").skip(1)).filter_map(|rest| {
-        let end = rest.find(|it: char| !it.is_alphanumeric() && it != '_').unwrap_or(rest.len());
-        Some(&rest[..end]).filter(|it| !it.is_empty())
-    })
 }
 
 fn without_module_comment(file: &File) -> Vec<String> {
@@ -534,22 +486,6 @@ mod bad_examples {
         let names = (0..13).map(|n| (format!("p{n}"), serde_json::json!("1.0.0")));
         let many = serde_json::json!({ "dependencies": names.collect::<serde_json::Map<_, _>>() });
         assert_eq!(unpinned_packages(&many), ["13 packages, at most 12"]);
-    }
-
-    #[test]
-    fn detects_module_cycle() {
-        let needs = |module: &str, others: &[&str]| {
-            let names: Vec<_> = others.iter().map(|it| format!("use crate::{it}::Thing;\n")).collect();
-            file(&format!("crates/a/src/{module}.rs"), &names.concat())
-        };
-        let straight = [needs("lib", &["top"]), needs("top", &["middle", "low"]), needs("middle/part", &["low"])];
-        assert_eq!(module_cycles(&straight), NOTHING);
-        let more = [needs("low", &["low", "top"]), needs("aside", &["top"])];
-        let round: Vec<_> = straight.into_iter().chain(more).collect();
-        assert_eq!(module_cycles(&round), ["a: low, middle, top"]);
-        let harmless = "// as in crate::top\n#[cfg(test)]\nmod tests { use crate::top::Thing; }\n";
-        let reported = [needs("top", &["low"]), file("crates/a/src/low.rs", harmless), needs("tests/all", &["top"])];
-        assert_eq!(module_cycles(&reported), NOTHING);
     }
 
     #[test]
