@@ -44,7 +44,7 @@ pub(crate) struct Capture {
 #[derive(Debug)]
 struct State {
     len: u64,
-    end: Option<Result<(), String>>,
+    end: Option<Result<(), OutputError>>,
     expires_at: Instant,
 }
 
@@ -54,7 +54,28 @@ pub(crate) struct Read {
     /// Runs of bytes from one stream, each with the offset that follows it.
     pub(crate) chunks: Vec<(Stream, Vec<u8>, u64)>,
     /// Set when nothing follows. An error explains why the capture is incomplete.
-    pub(crate) end: Option<Result<(), String>>,
+    pub(crate) end: Option<Result<(), OutputError>>,
+}
+
+/// Why a process's output is incomplete. Every reader of a capture gets a copy.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum OutputError {
+    #[error("the output exceeds the limit of {limit_mib} MiB")]
+    TooLarge { limit_mib: u64 },
+    #[error("cannot store the output: {cause}")]
+    Write { cause: String },
+    #[error("cannot read the stored output: {cause}")]
+    Read { cause: String },
+    #[error("the read position is invalid")]
+    InvalidPosition,
+    #[error("lost the connection to the Docker daemon: {cause}")]
+    DockerLost { cause: String },
+    #[error("the Docker daemon closed the output while the container was running")]
+    ClosedEarly,
+    #[error("the node read the output too slowly, and Docker may have discarded its end")]
+    ReadTooSlowly,
+    #[error("the client disconnected")]
+    ClientDisconnected,
 }
 
 impl Captures {
@@ -94,7 +115,7 @@ impl Capture {
     }
 
     /// Appends output. There is only one writer.
-    pub(crate) fn append(&self, output: &[(Stream, impl AsRef<[u8]>)]) -> Result<(), String> {
+    pub(crate) fn append(&self, output: &[(Stream, impl AsRef<[u8]>)]) -> Result<(), OutputError> {
         let mut frames = Vec::new();
         for (stream, bytes) in output {
             for payload in bytes.as_ref().chunks(u16::MAX.into()) {
@@ -106,15 +127,15 @@ impl Capture {
         let start = self.lock().len;
         let len = start + frames.len() as u64;
         if len > self.limit {
-            return Err(format!("the output exceeds the limit of {} MiB", self.limit >> 20));
+            return Err(OutputError::TooLarge { limit_mib: self.limit >> 20 });
         }
-        self.file.write_all_at(&frames, start).map_err(|error| format!("cannot store the output: {error}"))?;
+        self.file.write_all_at(&frames, start).map_err(|error| OutputError::Write { cause: error.to_string() })?;
         self.lock().len = len;
         Ok(())
     }
 
     /// Records that nothing more will be appended.
-    pub(crate) fn finish(&self, end: Result<(), String>) {
+    pub(crate) fn finish(&self, end: Result<(), OutputError>) {
         self.lock().end = Some(end);
     }
 
@@ -133,10 +154,10 @@ impl Capture {
         let chunks = match self.file.read_exact_at(&mut block, offset) {
             Ok(()) => decode(&block, offset),
             Err(error) => {
-                return Read { chunks: Vec::new(), end: Some(Err(format!("cannot read the stored output: {error}"))) };
+                return Read { chunks: Vec::new(), end: Some(Err(OutputError::Read { cause: error.to_string() })) };
             }
         };
-        let end = chunks.is_empty().then(|| Err("the read position is invalid".to_owned()));
+        let end = chunks.is_empty().then_some(Err(OutputError::InvalidPosition));
         Read { chunks, end }
     }
 
@@ -223,7 +244,7 @@ pub(crate) mod tests {
         let capture = Capture { limit: 1 << 20, ..capture(1) };
         let half = [(Stream::Stdout, vec![0; 600_000])];
         assert_eq!(capture.append(&half), Ok(()));
-        assert_eq!(capture.append(&half), Err("the output exceeds the limit of 1 MiB".to_owned()));
+        assert_eq!(capture.append(&half).unwrap_err().to_string(), "the output exceeds the limit of 1 MiB");
     }
 
     #[test]

@@ -55,6 +55,7 @@ pub(crate) use error::Error;
 pub(crate) use freeze::PAUSE_MAX;
 pub(crate) use log_files::LogFile;
 pub(crate) use post_mortem::{ContainerPostMortem, PostMortem};
+pub(crate) use stdin::StdinError;
 
 use crate::blocking_pool::BlockingPool;
 use crate::capture::Captures;

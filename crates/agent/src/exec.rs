@@ -27,22 +27,20 @@ pub(crate) async fn serve(docker: &Docker, query: ExecQuery, link: Link<Stream>)
     tracing::info!(instance = %query.instance, command = ?query.command, "running a user command in a container");
     let docker = docker.clone();
     let run = |input, output| async move {
-        match docker.exec(&query, input, &output).await {
-            Ok(Some(code)) => Ok(code),
-            Ok(None) => Err("Docker did not report an exit code".to_owned()),
-            Err(error) => Err(error.to_string()),
-        }
+        let code = docker.exec(&query, input, &output).await?;
+        code.ok_or_else(|| crate::docker::Error::Unavailable("Docker did not report an exit code".to_owned()))
     };
     relay(link, run).await
 }
 
 /// Relays the messages of a session, and then its exit code or error. Its channels close if the server disconnects.
-pub(crate) async fn relay<F>(
+pub(crate) async fn relay<F, E>(
     link: Link<Stream>,
     session: impl FnOnce(mpsc::Receiver<ToExec>, mpsc::Sender<FromExec>) -> F,
 ) -> Result<(), Error>
 where
-    F: Future<Output = Result<i64, String>> + Send + 'static,
+    F: Future<Output = Result<i64, E>> + Send + 'static,
+    E: std::error::Error + Send + 'static,
 {
     let (mut to_member, mut from_member) = link.split();
     let (say, output) = mpsc::channel::<ToExec>(CHANNEL_CAPACITY);
@@ -50,7 +48,9 @@ where
     let session = session(output, tell.clone());
     // A separate task, so that it cleans up even if the server disconnects.
     tokio::spawn(async move {
-        let end = session.await.map_or_else(|reason| FromExec::Failed { reason }, |code| FromExec::Ended { code });
+        let end = session
+            .await
+            .map_or_else(|error| FromExec::Failed { reason: error.to_string() }, |code| FromExec::Ended { code });
         let _ = tell.send(end).await;
     });
     let hear = async {

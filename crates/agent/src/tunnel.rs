@@ -5,6 +5,7 @@
 
 mod channels;
 mod download;
+mod error;
 mod port;
 mod root;
 #[cfg(test)]
@@ -14,6 +15,7 @@ mod upload;
 use crate::docker::Docker;
 use crate::exec;
 use channels::{ChannelReader, ChannelWriter};
+use error::Error;
 use identity::Stream;
 use link::Link;
 use model::protocol::{FromExec, ToExec, TunnelQuery, TunnelTarget};
@@ -61,24 +63,18 @@ async fn run(
     query: &TunnelQuery,
     input: mpsc::Receiver<ToExec>,
     output: mpsc::Sender<FromExec>,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     match query.target.clone() {
         TunnelTarget::Port { port, is_host_network } => {
-            let _turn = limits
-                .connections
-                .try_acquire()
-                .map_err(|_| format!("the node already forwards {CONNECTIONS_MAX} connections"))?;
+            let _turn =
+                limits.connections.try_acquire().map_err(|_| Error::TooManyConnections { max: CONNECTIONS_MAX })?;
             let stream = port::connect(docker, query.instance, port, is_host_network).await?;
-            port::forward(stream, input, &output)
-                .await
-                .map_err(|error| format!("the connection to port {port} failed: {error}"))
+            port::forward(stream, input, &output).await.map_err(|cause| Error::Broken { port, cause })
         }
         TunnelTarget::Stdin { is_terminal } => {
-            let _turn = limits
-                .connections
-                .try_acquire()
-                .map_err(|_| format!("the node already forwards {CONNECTIONS_MAX} connections"))?;
-            docker.attach_stdin(query.instance, is_terminal, input, &output).await
+            let _turn =
+                limits.connections.try_acquire().map_err(|_| Error::TooManyConnections { max: CONNECTIONS_MAX })?;
+            docker.attach_stdin(query.instance, is_terminal, input, &output).await.map_err(Error::Stdin)
         }
         TunnelTarget::Download { path } => {
             let send = move |root: &Root| {
@@ -108,12 +104,12 @@ async fn copy(
     limits: &Limits,
     query: &TunnelQuery,
     work: impl FnOnce(&Root) -> io::Result<()> + Send + 'static,
-) -> Result<(), String> {
-    let _turn = limits.copies.try_acquire().map_err(|_| format!("the node already runs {COPIES_MAX} copies"))?;
-    let process = docker.main_pid(query.instance, &query.container).await.map_err(|error| error.to_string())?;
-    let process = process.ok_or("no such container is running; for a pod, name one of its containers")?;
+) -> Result<(), Error> {
+    let _turn = limits.copies.try_acquire().map_err(|_| Error::TooManyCopies { max: COPIES_MAX })?;
+    let process = docker.main_pid(query.instance, &query.container).await?;
+    let process = process.ok_or(Error::NoContainer)?;
     let (sender, result) = oneshot::channel();
     let run = move || drop(sender.send(Root::of_container(&process).and_then(|root| work(&root))));
-    std::thread::Builder::new().name("file copy".to_owned()).spawn(run).map_err(|error| error.to_string())?;
-    result.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+    std::thread::Builder::new().name("file copy".to_owned()).spawn(run)?;
+    result.await.map_err(io::Error::other)?.map_err(Error::Files)
 }

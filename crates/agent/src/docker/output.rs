@@ -3,6 +3,7 @@
 //! After a process exits, the Docker daemon waits two seconds for the reader. It then discards what does not fit into its
 //! own buffer, and closes the stream as if it were complete. So a reader may block while the process runs, but not after.
 
+use crate::capture::OutputError;
 use bollard::container::LogOutput;
 use bollard::errors::Error as Bollard;
 use bytes::Bytes;
@@ -47,9 +48,9 @@ impl LossDetector {
     }
 
     /// Whether output that has now ended is known to be complete.
-    pub(super) fn verdict(&self) -> Result<(), String> {
+    pub(super) fn verdict(&self) -> Result<(), OutputError> {
         if self.since_pause.is_some_and(|it| BYTES_AFTER_LOSS.contains(&it)) {
-            return Err("the node read the output too slowly, and Docker may have discarded its end".to_owned());
+            return Err(OutputError::ReadTooSlowly);
         }
         Ok(())
     }
@@ -69,8 +70,7 @@ pub(super) async fn forward<F: Future<Output = bool>>(
     mut output: impl futures::Stream<Item = Result<LogOutput, Bollard>> + Unpin,
     client: &mpsc::Sender<FromExec>,
     is_running: impl Fn() -> F,
-) -> Result<(), String> {
-    let disconnected = || "the client disconnected".to_owned();
+) -> Result<(), OutputError> {
     let mut backlog: VecDeque<(Stream, Bytes)> = VecDeque::new();
     let (mut backlog_bytes, mut loss) = (0, LossDetector::default());
     let mut may_have_exited = false;
@@ -85,7 +85,7 @@ pub(super) async fn forward<F: Future<Output = bool>>(
         tokio::select! {
             biased;
             permit = client.reserve(), if !backlog.is_empty() => {
-                let permit = permit.map_err(|_| disconnected())?;
+                let permit = permit.map_err(|_| OutputError::ClientDisconnected)?;
                 if let Some((stream, bytes)) = backlog.pop_front() {
                     backlog_bytes -= bytes.len();
                     permit.send(FromExec::Output(stream, bytes.into()));
@@ -108,7 +108,7 @@ pub(super) async fn forward<F: Future<Output = bool>>(
                     backlog_bytes += bytes.len();
                     backlog.push_back((stream, bytes));
                 }
-                Some(Err(error)) => break Err(format!("lost the connection to the Docker daemon: {error}")),
+                Some(Err(error)) => break Err(OutputError::DockerLost { cause: error.to_string() }),
                 None => break loss.verdict(),
             },
         }
@@ -117,7 +117,7 @@ pub(super) async fn forward<F: Future<Output = bool>>(
         }
     };
     for (stream, bytes) in backlog {
-        client.send(FromExec::Output(stream, bytes.into())).await.map_err(|_| disconnected())?;
+        client.send(FromExec::Output(stream, bytes.into())).await.map_err(|_| OutputError::ClientDisconnected)?;
     }
     end
 }
@@ -138,7 +138,7 @@ mod tests {
         n: usize,
         daemon_hangs: bool,
         delay: impl Fn(usize) -> Duration,
-    ) -> (Result<(), String>, usize, usize) {
+    ) -> (Result<(), OutputError>, usize, usize) {
         let (n_read, n_delivered, lead) = (Cell::new(0), Cell::new(0), Cell::new(0));
         let exited_at = Cell::new(None::<Instant>);
         let output = stream::iter(std::iter::from_fn(|| {
@@ -196,7 +196,7 @@ mod tests {
         let output = [Ok(LogOutput::StdErr { message: "a".into() }), Err(Bollard::RequestTimeoutError)];
         let (client, mut inbox) = mpsc::channel(4);
         let end = forward(stream::iter(output), &client, || async { true }).await;
-        assert!(end.unwrap_err().contains("lost the connection"));
+        assert!(end.unwrap_err().to_string().contains("lost the connection"));
         assert_eq!(inbox.recv().await, Some(FromExec::Output(Stream::Stderr, b"a".to_vec())));
     }
 

@@ -6,6 +6,7 @@
 use super::exec::{TERM, end_input, write_input};
 use super::spec::ContainerRequest;
 use super::{Docker, Error, READ_DEADLINE};
+use crate::capture::OutputError;
 use bollard::container::AttachContainerResults;
 use bollard::models::ContainerCreateBody;
 use bollard::query_parameters::{AttachContainerOptions, ResizeContainerTTYOptions};
@@ -24,6 +25,21 @@ const DETACH_KEYS: &str = "ctrl-^,ctrl-@,ctrl-^,ctrl-_,ctrl-@,ctrl-]";
 const OUTPUT_INTERVAL: Duration = Duration::from_millis(10);
 
 const EXIT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Why a client's session with a job failed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum StdinError {
+    #[error("the job is not running")]
+    NotRunning,
+    #[error("the node no longer has the job's output")]
+    OutputExpired,
+    #[error(transparent)]
+    Output(#[from] OutputError),
+    #[error(transparent)]
+    Docker(#[from] Error),
+    #[error(transparent)]
+    Task(#[from] tokio::task::JoinError),
+}
 
 /// Keeps the input of a container open if its job expects a client.
 pub(super) fn keep_open(body: &mut ContainerCreateBody, spec: &AppSpec) {
@@ -49,11 +65,11 @@ impl Docker {
         is_terminal: bool,
         mut messages: mpsc::Receiver<ToExec>,
         client: &mpsc::Sender<FromExec>,
-    ) -> Result<(), String> {
-        let running = self.main_pid(instance, "").await.map_err(|error| error.to_string())?;
-        let (container, _) = running.ok_or("the job is not running")?;
+    ) -> Result<(), StdinError> {
+        let running = self.main_pid(instance, "").await?;
+        let (container, _) = running.ok_or(StdinError::NotRunning)?;
         let _ = client.send(FromExec::Started).await;
-        let disconnected = || Err("the client disconnected".to_owned());
+        let disconnected = || Err(StdinError::Output(OutputError::ClientDisconnected));
         let mut connection: Option<AttachContainerResults> = None;
         let forward = async {
             while let Some(message) = messages.recv().await {
@@ -63,7 +79,7 @@ impl Docker {
                 }
                 let open = match connection.take() {
                     Some(open) => open,
-                    None => self.open_stdin(&container).await.map_err(|error| error.to_string())?,
+                    None => self.open_stdin(&container).await?,
                 };
                 let input = &mut connection.insert(open).input;
                 if let ToExec::Input(bytes) = message {
@@ -121,20 +137,20 @@ impl Docker {
     }
 
     /// Sends a job's captured output, from its first byte to its last.
-    async fn send_output(&self, instance: InstanceId, client: &mpsc::Sender<FromExec>) -> Result<(), String> {
-        let capture = self.captures().get(instance).ok_or("the node no longer has the job's output")?;
+    async fn send_output(&self, instance: InstanceId, client: &mpsc::Sender<FromExec>) -> Result<(), StdinError> {
+        let capture = self.captures().get(instance).ok_or(StdinError::OutputExpired)?;
         let mut offset = 0;
         loop {
             let capture = Arc::clone(&capture);
-            let read = spawn_blocking(move || capture.read(offset)).await.map_err(|error| error.to_string())?;
+            let read = spawn_blocking(move || capture.read(offset)).await?;
             if let Some(end) = read.end {
-                return end;
+                return end.map_err(StdinError::Output);
             }
             if read.chunks.is_empty() {
                 sleep(OUTPUT_INTERVAL).await;
             }
             for (stream, bytes, next) in read.chunks {
-                client.send(FromExec::Output(stream, bytes)).await.map_err(|error| error.to_string())?;
+                client.send(FromExec::Output(stream, bytes)).await.map_err(|_| OutputError::ClientDisconnected)?;
                 offset = next;
             }
         }

@@ -41,7 +41,7 @@ pub(super) fn send_captured<E>(
             }
             lines.extend(end.is_some().then(|| chunk(&capture, Stream::Stdout, Vec::new(), offset, true)));
             if !lines.is_empty() {
-                let reason = end.and_then(Result::err);
+                let reason = end.and_then(Result::err).map(|error| error.to_string());
                 let skipped = reason.map(|reason| LogSkipped { source: source.clone(), lines: None, reason });
                 send(LogLines {
                     sources: vec![AppLogSource { app: capture.app.clone(), source: source.clone() }],
@@ -116,8 +116,8 @@ mod tests {
         capture.append(&[(Stream::Stdout, "a\t"), (Stream::Stdout, "b"), (Stream::Stderr, "c")]).unwrap();
         assert_eq!(poll(&captures, &mut query), ["a\tb", "c"]);
         assert_eq!(poll(&captures, &mut query), [""; 0]);
-        capture.finish(Err("the disk is full".to_owned()));
-        assert_eq!(poll(&captures, &mut query), ["end", "the disk is full"]);
+        capture.finish(Err(crate::capture::OutputError::Write { cause: "the disk is full".to_owned() }));
+        assert_eq!(poll(&captures, &mut query), ["end", "cannot store the output: the disk is full"]);
         assert_eq!(poll(&captures, &mut query), [""; 0]);
 
         captures.remove(capture.instance);

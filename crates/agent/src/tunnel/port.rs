@@ -2,6 +2,7 @@
 
 use super::CHUNK_BYTES;
 use super::channels::disconnected;
+use super::error::Error;
 use crate::docker::Docker;
 use crate::probe::socket_inside;
 use agent_core::Container;
@@ -23,21 +24,25 @@ pub(super) async fn connect(
     instance: InstanceId,
     port: u16,
     is_host_network: bool,
-) -> Result<TcpStream, String> {
-    let Container::Running { ip, ipv6 } = docker.inspect(instance).await.map_err(|error| error.to_string())? else {
-        return Err("the container is not running".to_owned());
+) -> Result<TcpStream, Error> {
+    let Container::Running { ip, ipv6 } = docker.inspect(instance).await? else {
+        return Err(Error::NotRunning);
     };
     let own: Option<IpAddr> = ip.or(ipv6).and_then(|address| address.parse().ok());
     let direct = match if is_host_network { Some(Ipv4Addr::LOCALHOST.into()) } else { own } {
         Some(address) => in_time(TcpStream::connect((address, port))).await,
         None => Err(io::Error::other("the container has no IP address")),
     };
-    let Err(error) = direct else { return direct.map_err(|error| error.to_string()) };
-    let failure = format!("cannot connect to port {port} of the container: {error}");
+    let cause = match direct {
+        Ok(stream) => return Ok(stream),
+        Err(cause) => cause,
+    };
     match socket_inside(docker, instance).await {
-        Ok(socket) => in_time(socket.connect((Ipv4Addr::LOCALHOST, port).into())).await.map_err(|_| failure),
-        Err(_) if is_host_network => Err(failure),
-        Err(_) => Err(format!("{failure}; the app must listen on 0.0.0.0, not only on 127.0.0.1")),
+        Ok(socket) => in_time(socket.connect((Ipv4Addr::LOCALHOST, port).into()))
+            .await
+            .map_err(|_| Error::Connect { port, cause }),
+        Err(_) if is_host_network => Err(Error::Connect { port, cause }),
+        Err(_) => Err(Error::ConnectFromOutside { port, cause }),
     }
 }
 
