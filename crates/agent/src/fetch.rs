@@ -308,7 +308,7 @@ impl Fetcher {
         let port = url.port_or_known_default().unwrap_or(443);
         let host = url.host_str().unwrap_or_default();
         let bare = host.trim_start_matches('[').trim_end_matches(']');
-        let proxy = dial::proxy_for(&self.proxies, url).map_err(failed)?;
+        let proxy = dial::proxy_for(&self.proxies, url).map_err(|error| failed(error.to_string()))?;
         let found = tokio::net::lookup_host((bare, port)).await;
         let note = if proxy.is_some() { " (the node must resolve the name even when it uses a proxy)" } else { "" };
         let addresses: Vec<SocketAddr> = found.map_err(|it| failed(format!("{host}: {it}{note}")))?.collect();

@@ -22,15 +22,15 @@ pub struct Container {
 }
 
 /// Lists the containers on the daemon at `host`, which has the form of [`Config::docker_host`](crate::Config).
-pub async fn list(host: &str) -> Result<Vec<Container>, String> {
+pub async fn list(host: &str) -> Result<Vec<Container>, bollard::errors::Error> {
     let client = match host.strip_prefix("unix://") {
         Some(path) => Docker::connect_with_unix(path, TIMEOUT_S, API_DEFAULT_VERSION),
         None => Docker::connect_with_http(&host.replacen("tcp://", "http://", 1), TIMEOUT_S, API_DEFAULT_VERSION),
     };
     let filters = HashMap::from([("label".to_owned(), vec![LABEL_AGENT.to_owned()])]);
     let options = ListContainersOptions { all: true, filters: Some(filters), ..Default::default() };
-    let listed = client.map_err(|it| it.to_string())?.list_containers(Some(options)).await;
-    let containers = listed.map_err(|it| it.to_string())?.into_iter().filter_map(|it| {
+    let listed = client?.list_containers(Some(options)).await;
+    let containers = listed?.into_iter().filter_map(|it| {
         let mut labels = it.labels?;
         Some(Container {
             agent: u64::from_str_radix(labels.get(LABEL_AGENT)?, 16).ok()?,

@@ -15,6 +15,33 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// The timeout for one server.
 const RENEW_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Why the certificate was not renewed.
+#[derive(Debug, thiserror::Error)]
+enum RenewalError {
+    #[error(
+        "it is expired or not yet valid, so servers reject this agent; containers keep running. Run `ekiden server \
+         join-token agent --node-id {node:016x}` on a server, run the printed command here, and restart the agent"
+    )]
+    NotValid { node: u64 },
+    #[error("no servers are known")]
+    NoServers,
+    #[error("{server}: {cause}")]
+    Server { server: String, cause: RequestError },
+}
+
+/// Why one server did not renew it.
+#[derive(Debug, thiserror::Error)]
+enum RequestError {
+    #[error("timed out")]
+    TimedOut,
+    #[error("{reason}")]
+    Rejected { reason: String },
+    #[error(transparent)]
+    Connection(#[from] Error),
+    #[error(transparent)]
+    Credentials(#[from] identity::Error),
+}
+
 /// Checks the certificate periodically. Any server can renew it. `named` has the configured servers.
 pub(crate) async fn renew_forever(
     identity: Identity,
@@ -23,25 +50,25 @@ pub(crate) async fn renew_forever(
     metrics: Metrics,
 ) {
     let mut look = interval(CHECK_INTERVAL);
-    let mut last_words = String::new();
+    let mut last_reason = String::new();
     loop {
         metrics.certificate(identity.validity().to, identity.trusted_cas().len());
         look.tick().await;
         let ClusterInfo { servers, ca_fingerprints } = known.borrow().clone();
-        let words = match renew_if_due(&identity, &known_servers::candidates(&servers, &named), &ca_fingerprints).await
+        let reason = match renew_if_due(&identity, &known_servers::candidates(&servers, &named), &ca_fingerprints).await
         {
             Ok(()) => String::new(),
-            Err(words) => words,
+            Err(error) => error.to_string(),
         };
-        if !words.is_empty() && words != last_words {
-            tracing::error!(reason = words, valid = %identity.validity(), "cannot renew the certificate");
+        if !reason.is_empty() && reason != last_reason {
+            tracing::error!(reason, valid = %identity.validity(), "cannot renew the certificate");
         }
-        last_words = words;
+        last_reason;
     }
 }
 
 /// Renews the certificate if half its lifetime has passed or `authorities` differ from the trusted CAs.
-async fn renew_if_due(identity: &Identity, servers: &[String], authorities: &[String]) -> Result<(), String> {
+async fn renew_if_due(identity: &Identity, servers: &[String], authorities: &[String]) -> Result<(), RenewalError> {
     let (now, valid) = (SystemTime::now(), identity.validity());
     let is_behind = !authorities.is_empty() && identity.trusted_cas() != authorities;
     if !valid.is_half_over(now) && !is_behind {
@@ -49,36 +76,32 @@ async fn renew_if_due(identity: &Identity, servers: &[String], authorities: &[St
     }
     if !valid.contains(now) {
         let (Role::Agent(number) | Role::Member(number)) = identity.subject().role;
-        return Err(format!(
-            "it is expired or not yet valid, so servers reject this agent; containers keep running. Run `ekiden \
-             server join-token agent --node-id {number:016x}` on a server, run the printed command here, and restart \
-             the agent"
-        ));
+        return Err(RenewalError::NotValid { node: number });
     }
-    let mut why = "no servers are known".to_owned();
+    let mut why = RenewalError::NoServers;
     for server in servers {
-        match timeout(RENEW_TIMEOUT, renew(identity, server)).await.unwrap_or(Err("timed out".to_owned())) {
+        match timeout(RENEW_TIMEOUT, renew(identity, server)).await.unwrap_or(Err(RequestError::TimedOut)) {
             Ok(()) => {
                 tracing::info!(server, valid = %identity.validity(), "renewed the certificate");
                 return Ok(());
             }
-            Err(reason) => why = format!("{server}: {reason}"),
+            Err(cause) => why = RenewalError::Server { server: server.clone(), cause },
         }
     }
     Err(why)
 }
 
-async fn renew(identity: &Identity, server: &str) -> Result<(), String> {
-    let request = SigningRequest::new().map_err(|it| it.to_string())?;
+async fn renew(identity: &Identity, server: &str) -> Result<(), RequestError> {
+    let request = SigningRequest::new()?;
     let asked = async {
         let mut link = Link::new(identity.connect(server, None).await?);
         link.send(&Greeting::<(), _>::Certify(CertRequest::renewal(&request))).await?;
         link.receive::<CertResponse>().await
     };
     let response: Result<CertResponse, Error> = asked.await;
-    let grant = response.map_err(|it| it.to_string())??;
-    let credentials = request.to_credentials(&grant.certificate, &grant.authorities).map_err(|it| it.to_string())?;
-    identity.renew(credentials).map_err(|it| it.to_string())
+    let grant = response?.map_err(|reason| RequestError::Rejected { reason })?;
+    let credentials = request.to_credentials(&grant.certificate, &grant.authorities)?;
+    identity.renew(credentials).map_err(RequestError::Credentials)
 }
 
 #[cfg(test)]

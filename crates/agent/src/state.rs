@@ -106,7 +106,7 @@ impl Dir {
         match decode(&bytes) {
             Ok(saved) => saved,
             Err(problem) => {
-                tracing::warn!(file = %file.display(), problem, "cannot read the saved assignments; starting without them");
+                tracing::warn!(file = %file.display(), %problem, "cannot read the saved assignments; starting without them");
                 let _ = fs::rename(&file, self.path.join("assignments.bad"));
                 SavedState::default()
             }
@@ -147,11 +147,22 @@ pub(crate) fn without_checksum(bytes: &[u8]) -> Option<&[u8]> {
     bytes.split_last_chunk().filter(|(content, sum)| crc32fast::hash(content).to_be_bytes() == **sum).map(|it| it.0)
 }
 
-fn decode(bytes: &[u8]) -> Result<SavedState, String> {
+/// Why saved assignments cannot be read.
+#[derive(Debug, thiserror::Error)]
+enum DecodeError {
+    #[error("checksum mismatch")]
+    Checksum,
+    #[error("unsupported format version {version}")]
+    Format { version: u32 },
+    #[error(transparent)]
+    Encoding(#[from] rmp_serde::decode::Error),
+}
+
+fn decode(bytes: &[u8]) -> Result<SavedState, DecodeError> {
     let legacy = || bytes.split_last_chunk().filter(|(content, sum)| fnv1a(content).to_be_bytes() == **sum);
-    let content = without_checksum(bytes).or_else(|| legacy().map(|it| it.0)).ok_or("checksum mismatch")?;
-    let kept: SavedFile<SavedState> = rmp_serde::from_slice(content).map_err(|it| it.to_string())?;
-    if kept.format == FORMAT { Ok(kept.saved) } else { Err(format!("unsupported format version {}", kept.format)) }
+    let content = without_checksum(bytes).or_else(|| legacy().map(|it| it.0)).ok_or(DecodeError::Checksum)?;
+    let kept: SavedFile<SavedState> = rmp_serde::from_slice(content)?;
+    if kept.format == FORMAT { Ok(kept.saved) } else { Err(DecodeError::Format { version: kept.format }) }
 }
 
 /// The checksum that release 46e03b3 wrote: 64-bit FNV-1a.

@@ -3,7 +3,7 @@
 //! A proxy is asked for a tunnel to an IP address, never to a name. Otherwise it would resolve the name again and could
 //! reach an address that the rules forbid.
 
-use http_client::{Proxies, Proxy, Stream};
+use http_client::{Proxies, Proxy, ProxyError, Stream};
 use hyper::Uri;
 use hyper_util::rt::TokioIo;
 use std::net::SocketAddr;
@@ -14,10 +14,25 @@ use url::{Position, Url};
 /// The time allowed for all addresses of a server together.
 const CONNECT_DEADLINE: Duration = Duration::from_secs(10);
 
+/// Why no connection was made.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Error {
+    #[error("the name has no address")]
+    NoAddress,
+    #[error("{address} did not respond")]
+    TimedOut { address: SocketAddr },
+    #[error(transparent)]
+    Url(#[from] hyper::http::uri::InvalidUri),
+    #[error(transparent)]
+    Proxy(ProxyError),
+    #[error(transparent)]
+    Connect(std::io::Error),
+}
+
 /// Returns the proxy for the server of `url`, if any.
-pub(super) fn proxy_for<'a>(proxies: &'a Proxies, url: &Url) -> Result<Option<&'a Proxy>, String> {
-    let server = url[..Position::AfterPort].parse::<Uri>().map_err(|it| it.to_string())?;
-    proxies.route(&server).map_err(|it| it.to_string())
+pub(super) fn proxy_for<'a>(proxies: &'a Proxies, url: &Url) -> Result<Option<&'a Proxy>, Error> {
+    let server = url[..Position::AfterPort].parse::<Uri>()?;
+    proxies.route(&server).map_err(Error::Proxy)
 }
 
 /// Connects to the first address that is reachable.
@@ -25,15 +40,15 @@ pub(super) async fn connect(
     addresses: &[SocketAddr],
     proxy: Option<&Proxy>,
     proxies: &Proxies,
-) -> Result<TokioIo<Stream>, String> {
-    let mut failure = "the name has no address".to_owned();
+) -> Result<TokioIo<Stream>, Error> {
+    let mut failure = Error::NoAddress;
     let timeout = CONNECT_DEADLINE / u32::try_from(addresses.len().max(1)).unwrap_or(u32::MAX);
     for address in addresses {
         let stream = match proxy.filter(|_| proxies.may_proxy(address.ip())) {
-            Some(proxy) => proxy.tunnel(&address.to_string(), timeout).await.map_err(|it| it.to_string()),
+            Some(proxy) => proxy.tunnel(&address.to_string(), timeout).await.map_err(Error::Proxy),
             None => match tokio::time::timeout(timeout, TcpStream::connect(address)).await {
-                Ok(stream) => stream.map(|it| Stream::Http(TokioIo::new(it))).map_err(|it| it.to_string()),
-                Err(_) => Err(format!("{address} did not respond")),
+                Ok(stream) => stream.map(|it| Stream::Http(TokioIo::new(it))).map_err(Error::Connect),
+                Err(_) => Err(Error::TimedOut { address: *address }),
             },
         };
         match stream {
