@@ -10,6 +10,7 @@
 //! | `checks`, `network`, `plan`, `config` | The decisions, as pure functions |
 //! | `package` | Choosing and sending the package |
 //! | `setup` | Carrying out a plan |
+//! | `public_ports` | Trying the edges' ports from this machine |
 //! | `inventory` | The hosts of a running cluster, and their health |
 
 pub(crate) mod checks;
@@ -20,6 +21,7 @@ pub(crate) mod inventory;
 pub(crate) mod network;
 pub(crate) mod package;
 pub(crate) mod plan;
+pub(crate) mod public_ports;
 pub(crate) mod script;
 pub(crate) mod setup;
 pub(crate) mod ssh;
@@ -29,5 +31,7 @@ pub(crate) mod target;
 pub(crate) const API_PORT: u16 = 8080;
 /// The port of a server's cluster RPC.
 pub(crate) const RPC_PORT: u16 = 4800;
+/// An edge's HTTP and HTTPS ports.
+pub(crate) const EDGE_PORTS: [u16; 2] = [80, 443];
 /// The port on which a gateway accepts other gateways.
 pub(crate) const PEER_PORT: u16 = 4801;

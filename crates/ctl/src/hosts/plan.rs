@@ -1,7 +1,7 @@
 //! Assigns roles to hosts, and describes what a set-up changes.
 
 use super::facts::{Docker, Facts};
-use super::{API_PORT, PEER_PORT, RPC_PORT};
+use super::{API_PORT, EDGE_PORTS, PEER_PORT, RPC_PORT};
 use serde::Serialize;
 
 /// The number of servers in a cluster that has at least as many hosts.
@@ -19,7 +19,7 @@ impl Roles {
     /// Returns the TCP ports that other machines connect to.
     pub(crate) fn ports(self) -> Vec<u16> {
         let mut ports = vec![PEER_PORT];
-        ports.extend(self.is_edge.then_some([80, 443]).into_iter().flatten());
+        ports.extend(self.is_edge.then_some(EDGE_PORTS).into_iter().flatten());
         ports.extend(self.is_server.then_some([RPC_PORT, API_PORT]).into_iter().flatten());
         ports.sort_unstable();
         ports
@@ -77,11 +77,26 @@ impl Summary {
     pub(crate) fn firewall_change(&self) -> String {
         let ports: Vec<String> = self.ports.iter().map(u16::to_string).collect();
         match self.firewall.as_deref() {
-            None => "none".to_owned(),
+            None => format!("none; needs TCP {}", ports.join(",")),
             Some("iptables") => format!("iptables: unchanged; open TCP {} yourself", ports.join(",")),
             Some(kind) => format!("{kind}: open TCP {}", ports.join(",")),
         }
     }
+}
+
+/// Says which ports a firewall outside the hosts must allow, and from where.
+pub(crate) fn provider_firewall_advice(summaries: &[Summary]) -> String {
+    let groups: [(&[u16], &str); 3] = [
+        (&EDGE_PORTS, "from anywhere"),
+        (&[API_PORT], "from this machine"),
+        (&[RPC_PORT, PEER_PORT], "between all hosts"),
+    ];
+    let rules = groups.into_iter().filter_map(|(ports, source)| {
+        let used = ports.iter().filter(|port| summaries.iter().any(|summary| summary.ports.contains(port)));
+        let used: Vec<String> = used.map(u16::to_string).collect();
+        (!used.is_empty()).then(|| format!("{} {source}", used.join(" and ")))
+    });
+    format!("in your provider's firewall or security group, allow TCP {}", rules.collect::<Vec<_>>().join(", "))
 }
 
 #[cfg(test)]
@@ -95,6 +110,15 @@ mod tests {
             let expected: Vec<bool> = (0..n_hosts).map(|index| index < n_servers).collect();
             assert_eq!(choose_servers(&vec![&clean; n_hosts], wanted_servers(n_hosts)), expected);
         }
+    }
+
+    #[test]
+    fn a_host_without_a_firewall_still_lists_its_ports() {
+        let roles = Roles { is_server: false, is_edge: true };
+        let summary = Summary::new("a".to_owned(), &Facts::debian("a", ""), "10.0.0.1", roles, true);
+        assert_eq!(summary.firewall_change(), "none; needs TCP 80,443,4801");
+        let advice = provider_firewall_advice(&[summary]);
+        assert!(advice.ends_with("allow TCP 80 and 443 from anywhere, 4801 between all hosts"), "{advice}");
     }
 
     #[test]

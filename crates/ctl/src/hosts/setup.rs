@@ -95,10 +95,14 @@ pub(crate) fn print_plan(session: &mut Session<'_>, plan: &[Assignment<'_>], is_
             summary.firewall_change().into(),
         ]);
     }
-    if is_dry_run {
-        return if session.is_json() { session.json(&summaries) } else { session.table(&table, "") };
+    if !is_dry_run {
+        table.render(true, false).lines().for_each(|line| session.note(line));
+    } else if session.is_json() {
+        return session.json(&summaries);
+    } else {
+        session.table(&table, "")?;
     }
-    table.render(true, false).lines().for_each(|line| session.note(line));
+    session.note(&super::plan::provider_firewall_advice(&summaries));
     Ok(())
 }
 
@@ -154,16 +158,21 @@ pub(crate) async fn add_nodes(session: &mut Session<'_>, plan: &[Assignment<'_>]
     Ok(())
 }
 
-/// Prints the DNS records that send traffic to the edges of a plan.
-pub(crate) fn print_dns_records(session: &mut Session<'_>, plan: &[Assignment<'_>]) {
+/// Prints the DNS records that send traffic to the edges of a plan, and warns of each public port that is closed there.
+pub(crate) async fn print_dns_records(session: &mut Session<'_>, plan: &[Assignment<'_>]) {
     let edges = plan.iter().filter(|it| it.roles.is_edge);
     let addresses: Vec<Ipv4Addr> =
         edges.filter_map(|it| network::public_address(&it.host.facts, it.host.ssh.address)).collect();
     if !addresses.is_empty() {
         session.note("create these DNS records, with your own domain or the host names of your apps:");
     }
+    let mut places = Vec::new();
     for address in addresses {
         session.note(&format!("  *.example.com.  A  {address}"));
+        places.extend(super::EDGE_PORTS.map(|port| (address.to_string(), port)));
+    }
+    for closed in super::public_ports::closed(&places).await {
+        session.note_toned("warning: ", Tone::Busy, &format!("{closed}; {}", super::public_ports::FIX));
     }
 }
 

@@ -59,6 +59,7 @@ root@a  a     10.0.0.1  server,node,edge  docker,restic,ekiden  ufw: open TCP 80
 root@b  b     10.0.0.2  node,edge         ekiden                iptables: unchanged; open TCP 80,443,4801 yourself
 -- stderr
 checking 2 hosts
+in your provider's firewall or security group, allow TCP 80 and 443 from anywhere, 8080 from this machine, 4800 and 4801 between all hosts
 -- exit 0
 ",
     );

@@ -94,7 +94,7 @@ impl Add {
             setup::add_nodes(session, &plan, &seed).await
         };
         added.await.map_err(host::resumable)?;
-        setup::print_dns_records(session, &plan);
+        setup::print_dns_records(session, &plan).await;
         session.note("running instances stay where they are; `ekiden node rebalance` moves some to new nodes");
         change::done(session, "added")
     }

@@ -104,7 +104,7 @@ impl Create {
         session.note_toned("✓ ", Tone::Good, &format!("the context `{}` is selected: {}", self.name, first.url()));
         session.warn_if_context_overridden();
         session.warn_if_token_overridden();
-        setup::print_dns_records(session, &plan);
+        setup::print_dns_records(session, &plan).await;
         if self.acme_email.is_none() && acme_of(&first.host.facts).is_none() {
             session.note("for certificates that browsers trust, run this command again with `--acme-email ADDRESS`");
         }
