@@ -373,6 +373,17 @@ uuid_id!(
     LockId
 );
 
+uuid_id!(
+    /// An operation's unique ID. Sorts by age within a cluster.
+    OperationId
+);
+
+impl From<DeploymentId> for OperationId {
+    fn from(deployment: DeploymentId) -> Self {
+        Self(deployment.0)
+    }
+}
+
 /// The error for text that is not a hyphenated UUID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("is not a UUID of the form xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx")]

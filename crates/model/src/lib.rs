@@ -13,6 +13,7 @@
 //! | `access` | Tokens, secrets and the rules that limit what users and apps may do |
 //! | `cost` | Node prices and the cost history |
 //! | `servers` | The servers of the control plane, and the settings that they share |
+//! | [`operation`] | The records of long-running changes, and the table that decides their conflicts |
 //! | [`protocol`] | The messages between servers and agents, and their limits and timing |
 //! | [`gateway`] | Routes, service names and the gateway's messages |
 
@@ -24,6 +25,7 @@ pub mod gateway;
 mod id;
 mod instances;
 mod nodes;
+pub mod operation;
 pub mod protocol;
 mod servers;
 mod shared;
@@ -34,9 +36,10 @@ pub use access::*;
 pub use apps::*;
 pub use cost::*;
 pub use delivery::*;
-pub use id::{AppId, ClusterId, DeploymentId, IdError, InstanceId, LockId, NodeId, PathId};
+pub use id::{AppId, ClusterId, DeploymentId, IdError, InstanceId, LockId, NodeId, OperationId, PathId};
 pub use instances::*;
 pub use nodes::*;
+pub use operation::{Operation, OperationKind};
 pub use servers::*;
 pub use shared::Shared;
 pub use storage::*;

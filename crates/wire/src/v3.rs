@@ -24,6 +24,7 @@ mod login;
 mod member;
 mod node;
 mod notification;
+mod operation;
 mod orphan;
 mod perf;
 mod plan;
@@ -80,6 +81,7 @@ pub use notification::{
     DeliveryStatus, Notification, NotificationChannel, NotificationChannelChange, NotificationData, NotificationEvent,
     NotificationSettings, NotificationSettingsChange, NotificationTest,
 };
+pub use operation::{Operation, OperationClaim, OperationConflict, OperationList, OperationProgress};
 pub use orphan::{AdoptedApp, Adoption, Orphan, OrphanList, SkippedOrphan};
 pub use perf::{PerfContent, PerfMetric, PerfReport, PerfReportList, PerfReportRequest};
 pub use plan::{FieldChange, Plan, PlannedApp};
