@@ -14,6 +14,7 @@ mod extract;
 pub(crate) mod fake_bucket;
 mod incremental;
 mod keys;
+mod objects;
 mod pack;
 mod prune;
 mod repository;

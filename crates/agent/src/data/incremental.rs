@@ -318,6 +318,6 @@ pub(super) fn obstacle(survey: &Survey, version: Version) -> Option<&'static str
         .then_some("the target of a symbolic link is not UTF-8, which needs restic 0.17 or later")
 }
 
-pub(super) fn now() -> Timestamp {
+fn now() -> Timestamp {
     SystemTime::now().into()
 }

@@ -3,7 +3,7 @@
 //! A key that the operator has configured is never in the store. One that the agent generates is, because nobody may have
 //! saved it, and a copy of the store must restore after its node is lost.
 
-use super::snapshots::Store;
+use super::objects::Store;
 use super::{Data, repository};
 use crate::config::SnapshotKeys;
 use crate::dirs::Dirs;

@@ -4,11 +4,10 @@
 //! a snapshot stays until a prune has succeeded, so a crash only delays it.
 
 use super::Data;
-use super::incremental::now;
+use super::objects::CONCURRENT_REQUESTS;
 use super::restic::Error;
-use super::snapshots::CONCURRENT_REQUESTS;
 use futures::future::try_join_all;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 /// The interval between searches for discarded snapshots, and the shorter one while a repository is locked.
 const INTERVAL: Duration = Duration::from_mins(10);
@@ -36,7 +35,7 @@ impl Data {
 
     /// Prunes each repository that has discarded snapshots, and returns the errors.
     pub(super) async fn prune(&self) -> Vec<Error> {
-        let discarded = match async { self.store()?.discarded(now()).await }.await {
+        let discarded = match async { self.store()?.discarded(SystemTime::now().into()).await }.await {
             Ok(discarded) => discarded,
             Err(error) => return vec![error.into()],
         };

@@ -4,7 +4,7 @@
 //! in two steps: a record discards it at once, and any agent that has the key frees its space later. Nothing is ever
 //! deleted for lack of a description.
 
-use super::snapshots::{CONCURRENT_REQUESTS, Store};
+use super::objects::{CONCURRENT_REQUESTS, Store};
 use futures::{StreamExt as _, TryStreamExt as _};
 use model::{InstanceId, Timestamp};
 use object_store::ObjectStoreExt as _;

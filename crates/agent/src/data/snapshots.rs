@@ -1,4 +1,4 @@
-//! The snapshot store: a directory or an S3-compatible bucket.
+//! The snapshots in a store.
 //!
 //! A snapshot is two objects, its data and its description. The description is written last, and the snapshot exists if
 //! the description does. An unreadable one makes the snapshot broken, not missing. A third object holds the result of its
@@ -9,17 +9,17 @@ mod listing;
 
 pub(super) use listing::{Listing, Selection};
 
-use super::store_access::with_hint;
-use super::{download, incremental};
+use super::download;
+use super::objects::Store;
 use agent_core::dir_name;
 use model::protocol::{DataState, StoreLayout};
 use model::{DataSnapshot, PathId, SnapshotName, Timestamp, Verification, select_snapshot};
-use object_store::local::LocalFileSystem;
 use object_store::path::Path;
-use object_store::{GetResult, GetResultPayload, ObjectStore, ObjectStoreExt as _};
+use object_store::{GetResult, GetResultPayload, ObjectStoreExt as _};
 use std::error::Error;
 use std::io::Read;
 use std::sync::Arc;
+use std::time::SystemTime;
 use tokio_util::io::{StreamReader, SyncIoBridge};
 
 /// The extensions of a snapshot's data, of its description and of its verification result.
@@ -28,25 +28,6 @@ const DESCRIPTION: &str = "json";
 const VERIFICATION: &str = "verification.json";
 
 const LAYOUTS: [StoreLayout; 2] = [StoreLayout::Escaped, StoreLayout::Nested];
-
-/// The number of small requests that one operation sends concurrently.
-pub(super) const CONCURRENT_REQUESTS: usize = 16;
-
-/// The `statfs` types of file systems that store their data on other hosts: NFS, SMB (three types), Ceph, 9P, and FUSE,
-/// which `GlusterFS` and S3 mounts use.
-const NETWORK_FILE_SYSTEMS: [u32; 7] =
-    [0x6969, 0x517b, 0xff53_4d42, 0xfe53_4d42, 0x00c3_6400, 0x0102_1997, 0x6573_5546];
-
-/// A snapshot store. Clones share the connection.
-#[derive(Clone, Debug)]
-pub(super) struct Store {
-    pub(super) objects: Arc<dyn ObjectStore>,
-    pub(super) uploads: Arc<store::Uploader>,
-    cache: Arc<listing::Cache>,
-    pub(super) prefix: Path,
-    /// The directory or bucket, as configured.
-    pub(super) location: String,
-}
 
 /// The place of a snapshot's objects.
 struct Key {
@@ -63,32 +44,6 @@ impl Key {
 }
 
 impl Store {
-    /// Opens the configured store, creating the directory if needed.
-    pub(super) fn open(config: &store::Config) -> Result<Self, String> {
-        let location = config.store.clone();
-        let failed = |problem: String| with_hint(format!("cannot open snapshot store {location}: {problem}"));
-        if !store::is_bucket(&location) {
-            std::fs::create_dir_all(&location).map_err(|it| failed(it.to_string()))?;
-        }
-        let (objects, prefix) = config.open_for_short_requests().map_err(failed)?;
-        let uploads = Arc::new(store::Uploader::new(config.clone()));
-        Ok(Self { objects, uploads, cache: Arc::default(), prefix, location })
-    }
-
-    /// Returns whether the store is a directory on this node's own disks.
-    pub(super) async fn is_node_local(&self) -> bool {
-        if store::is_bucket(&self.location) {
-            return false;
-        }
-        let location = self.location.clone();
-        let found = tokio::task::spawn_blocking(move || rustix::fs::statfs(location)).await;
-        !matches!(found, Ok(Ok(it)) if NETWORK_FILE_SYSTEMS.contains(&(it.f_type as u32)))
-    }
-
-    pub(super) fn failed(&self, action: &str, error: &dyn Error) -> String {
-        with_hint(format!("cannot {action} snapshot store {}: {}", self.location, store::describe(error)))
-    }
-
     fn directory(&self, name: &PathId, layout: StoreLayout) -> Path {
         match layout {
             StoreLayout::Escaped => self.prefix.clone().join(dir_name(name.as_str().trim_start_matches('/'))),
@@ -178,22 +133,6 @@ impl Store {
         write.await.map_err(|it| self.failed("write the result to", &*it))
     }
 
-    /// Flushes a file and its parent directories in the store to disk, which `object_store` does not do.
-    pub(super) async fn sync(&self, path: &Path) -> std::io::Result<()> {
-        if store::is_bucket(&self.location) {
-            return Ok(());
-        }
-        let file = LocalFileSystem::new_with_prefix(&self.location)?.path_to_filesystem(path)?;
-        for path in file.ancestors().take(path.parts().count() + 1) {
-            tokio::fs::File::open(path).await?.sync_all().await?;
-        }
-        Ok(())
-    }
-
-    pub(super) async fn get(&self, path: &Path) -> object_store::Result<bytes::Bytes> {
-        self.objects.get(path).await?.bytes().await
-    }
-
     /// Returns the snapshot that a name refers to. Never falls back to an older one.
     pub(super) async fn find(&self, name: &SnapshotName) -> Result<DataSnapshot, String> {
         let all = self.select(Selection::Snapshot(name)).await?.snapshots;
@@ -250,14 +189,7 @@ impl Store {
     async fn discard(&self, snapshot: &DataSnapshot) -> Result<(), String> {
         let Some(stored) = snapshot.restic() else { return Ok(()) };
         let Ok(repository) = self.repository(&stored.repository) else { return Ok(()) };
-        repository.discard(&stored.id, incremental::now()).await
-    }
-
-    pub(super) async fn delete(&self, path: &Path) -> Result<(), String> {
-        match self.objects.delete(path).await {
-            Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
-            Err(error) => Err(self.failed("delete from", &error)),
-        }
+        repository.discard(&stored.id, SystemTime::now().into()).await
     }
 }
 

@@ -1,6 +1,7 @@
 //! Reports a snapshot directory that the agent cannot write to, before a snapshot fails.
 
 use super::Data;
+use super::objects::READ_ONLY_FIX;
 use model::NodeDescription;
 use rustix::fs::{StatVfsMountFlags, statvfs};
 use std::path::Path;
@@ -11,9 +12,6 @@ use tokio::sync::watch;
 const FACT: &str = "snapshot-store";
 
 const CHECK_INTERVAL: Duration = Duration::from_mins(1);
-
-const FIX: &str = "under systemd, add the directory to ReadWritePaths with `systemctl edit ekiden-agent` and restart \
-                   the agent";
 
 impl Data {
     /// Keeps the node's description current. A read-only store is not an error, because restores still work.
@@ -31,16 +29,14 @@ impl Data {
                 }
             });
             if has_changed && is_read_only {
-                tracing::warn!(store = location, "the snapshot store is read-only, so snapshots will fail; {FIX}");
+                tracing::warn!(
+                    store = location,
+                    "the snapshot store is read-only, so snapshots will fail; {READ_ONLY_FIX}"
+                );
             }
             tokio::time::sleep(CHECK_INTERVAL).await;
         }
     }
-}
-
-/// Adds the usual fix to an error about a read-only file system.
-pub(super) fn with_hint(message: String) -> String {
-    if message.to_ascii_lowercase().contains("read-only file system") { format!("{message}; {FIX}") } else { message }
 }
 
 /// Returns whether a directory is, or would be created, on a read-only mount.

@@ -2,8 +2,8 @@
 
 use super::Data;
 use super::keys::Key;
+use super::objects::Store;
 use super::restic::{Restic, Version};
-use super::snapshots::Store;
 use futures::TryStreamExt as _;
 use model::Plaintext;
 use object_store::ObjectStoreExt as _;

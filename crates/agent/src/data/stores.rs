@@ -3,7 +3,8 @@
 //! An operation uses one store from start to end, even if the cluster settings change meanwhile.
 
 use super::Data;
-use super::snapshots::{Listing, Selection, Store};
+use super::objects::Store;
+use super::snapshots::{Listing, Selection};
 use super::store_plan::{KnownStores, OwnStore, PlannedStore, StorePlan};
 use crate::dirs::Dirs;
 use futures::future::join_all;

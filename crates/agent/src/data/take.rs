@@ -3,7 +3,7 @@
 use super::changes::Survey;
 use super::command::{self, DumpOutput, Tail, WAITING_MAX};
 use super::incremental::{Backup, Method};
-use super::snapshots::CONCURRENT_REQUESTS;
+use super::objects::CONCURRENT_REQUESTS;
 use super::{Data, compress, pack, restic};
 use crate::docker::{Docker, PAUSE_MAX};
 use model::protocol::{DataState, FromExec, StoreLayout, TakeSnapshotRequest, ToExec};

@@ -3,7 +3,8 @@
 //! A listing of some names reads only their directories. It reads a description once, for as long as the store lists the
 //! same version of it, and checks each restic repository with two requests, however many snapshots that has.
 
-use super::{DATA, DESCRIPTION, Key, LAYOUTS, Store, VERIFICATION, defect};
+use super::{DATA, DESCRIPTION, Key, LAYOUTS, VERIFICATION, defect};
+use crate::data::objects::Store;
 use crate::data::repository::Objects;
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
@@ -12,7 +13,6 @@ use model::{AppId, DataSnapshot, PathId, SnapshotName, SnapshotOrigin};
 use object_store::ObjectMeta;
 use object_store::path::Path;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// At 150 ms per request, this many reads 10,000 descriptions in 24 seconds.
 const CONCURRENT_READS: usize = 64;
@@ -34,28 +34,6 @@ pub(in crate::data) struct Listing {
     pub(in crate::data) snapshots: Vec<(DataSnapshot, DataState)>,
     /// Why a description cannot be read. Its snapshot is listed as broken, but may be intact.
     pub(in crate::data) read_error: Option<String>,
-}
-
-/// The descriptions and verification results in a bucket, each with the entry that listed it.
-#[derive(Debug, Default)]
-pub(super) struct Cache(Mutex<BTreeMap<Path, (ObjectMeta, Bytes)>>);
-
-impl Cache {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Path, (ObjectMeta, Bytes)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Forgets the objects directly in `directory` that the store no longer lists.
-    fn forget_removed(&self, directory: &Path, listed: &Listed) {
-        let mut cache = self.lock();
-        let near = cache
-            .range(directory..)
-            .map_while(|(path, _)| Some((path, path.as_ref().strip_prefix(directory.as_ref())?)));
-        let removed = near.filter(|(path, rest)| rest.rfind('/') == Some(0) && !listed.contains_key(path));
-        for path in removed.map(|(path, _)| path.clone()).collect::<Vec<_>>() {
-            cache.remove(&path);
-        }
-    }
 }
 
 impl Selection<'_> {

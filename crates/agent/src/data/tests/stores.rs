@@ -2,7 +2,8 @@
 
 use crate::blocking_pool::BlockingPool;
 use crate::config::SnapshotKeys;
-use crate::data::snapshots::{Selection, Store};
+use crate::data::objects::Store;
+use crate::data::snapshots::Selection;
 use crate::data::take::evicted;
 use crate::data::{Data, compress, download};
 use crate::dirs::Dirs;

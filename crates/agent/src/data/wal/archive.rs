@@ -9,7 +9,7 @@
 
 use super::catalog::{Catalog, History, Object, Span};
 use crate::data::download;
-use crate::data::snapshots::{CONCURRENT_REQUESTS, Store};
+use crate::data::objects::{CONCURRENT_REQUESTS, Store};
 use agent_core::dir_name;
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _, TryStreamExt as _};

@@ -44,7 +44,7 @@ mod tests {
     use super::super::archive::all_summaries;
     use super::super::catalog::{Object, Segment};
     use super::*;
-    use crate::data::snapshots::Store;
+    use crate::data::objects::Store;
     use model::{AppId, ArchiveId, ClusterId};
 
     const SEGMENT_BYTES: u64 = 16 << 20;
