@@ -54,7 +54,19 @@ impl Uploader {
     /// # Errors
     /// Fails if reading or a request fails.
     pub async fn upload(&self, path: &Path, content: impl AsyncRead + Unpin, size: u64) -> io::Result<()> {
-        let mut parts = Parts { content, part_size: part_size(size), capacity: size.min(part_size(size)) as usize };
+        let parts = Parts { content, part_size: part_size(size), capacity: size.min(part_size(size)) as usize };
+        self.send(path, parts).await
+    }
+
+    /// Stores a small object as a multipart upload of one part, which tests the requests that large objects need.
+    ///
+    /// # Errors
+    /// Fails if a request fails.
+    pub async fn put_as_part(&self, path: &Path, content: &[u8]) -> io::Result<()> {
+        self.send(path, Parts { content, part_size: content.len() as u64, capacity: content.len() }).await
+    }
+
+    async fn send(&self, path: &Path, mut parts: Parts<impl AsyncRead + Unpin>) -> io::Result<()> {
         let first = PutPayload::from(parts.read().await?);
         let is_whole = (first.content_length() as u64) < parts.part_size;
         let begun = match self.begin(path, first.clone(), is_whole).await {

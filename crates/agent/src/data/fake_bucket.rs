@@ -28,6 +28,8 @@ pub struct FakeBucket {
 #[derive(Default)]
 struct State {
     objects: BTreeMap<String, Vec<u8>>,
+    /// The parts of unfinished multipart uploads, by key and number.
+    uploads: BTreeMap<String, BTreeMap<u32, Vec<u8>>>,
     requests: Vec<BucketRequest>,
     hook: Option<Hook>,
 }
@@ -41,7 +43,8 @@ pub struct BucketRequest {
     pub key: String,
     /// The headers, with lowercase names.
     pub headers: BTreeMap<String, String>,
-    query: BTreeMap<String, String>,
+    /// The query parameters.
+    pub query: BTreeMap<String, String>,
 }
 
 impl FakeBucket {
@@ -121,8 +124,28 @@ impl FakeBucket {
 impl State {
     fn respond(&mut self, request: &BucketRequest, body: Vec<u8>) -> Response {
         let tag = |object: &[u8]| format!("etag: \"{}\"\r\n", crc32fast::hash(object));
+        let is_multipart = request.query.contains_key("uploadId");
         match (request.method.as_str(), self.objects.get(&request.key)) {
             ("LIST", _) => (200, String::new(), self.list(request).into_bytes()),
+            ("POST", _) if request.query.contains_key("uploads") => {
+                let result = "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>";
+                (200, String::new(), result.into())
+            }
+            ("PUT", _) if is_multipart => {
+                let (headers, number) = (tag(&body), request.query["partNumber"].parse().expect("a part number"));
+                self.uploads.entry(request.key.clone()).or_default().insert(number, body);
+                (200, headers, Vec::new())
+            }
+            ("POST", _) if is_multipart => {
+                let parts = self.uploads.remove(&request.key).unwrap_or_default();
+                self.objects.insert(request.key.clone(), parts.into_values().flatten().collect());
+                let result = "<CompleteMultipartUploadResult><ETag>1</ETag></CompleteMultipartUploadResult>";
+                (200, String::new(), result.into())
+            }
+            ("DELETE", _) if is_multipart => {
+                self.uploads.remove(&request.key);
+                (204, String::new(), Vec::new())
+            }
             ("PUT", _) => {
                 let headers = tag(&body);
                 self.objects.insert(request.key.clone(), body);

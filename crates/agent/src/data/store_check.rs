@@ -27,16 +27,25 @@ impl Data {
         let directory = store.prefix.clone().join(name.as_str());
         // With this name, restic takes the directory for a repository.
         let path = directory.clone().join("config");
+        let multipart = directory.clone().join("multipart");
         let check = async {
             store.uploads.put(&path, CONTENT).await.map_err(|error| store.failed("write to", &error))?;
-            tokio::try_join!(check_reads(store, &path), check_lists(store, &directory, &path))?;
+            tokio::try_join!(
+                check_reads(store, &path),
+                check_lists(store, &directory, &path),
+                check_multipart(store, &multipart)
+            )?;
             self.check_restic(name).await
         };
         let (url, seconds) = (&store.location, CHECK_TIMEOUT.as_secs());
         let silence = |_| Err(format!("snapshot store {url} did not respond within {seconds} s"));
         let result = timeout(CHECK_TIMEOUT, Box::pin(check)).await.unwrap_or_else(silence);
+        let delete = async {
+            let (first, second) = tokio::join!(store.delete(&path), store.delete(&multipart));
+            first.and(second)
+        };
         // A bucket may forbid deletes on purpose.
-        if let (Ok(Err(error)), Ok(())) = (timeout(DELETE_TIMEOUT, store.delete(&path)).await, &result) {
+        if let (Ok(Err(error)), Ok(())) = (timeout(DELETE_TIMEOUT, Box::pin(delete)).await, &result) {
             tracing::warn!(error, "the snapshot store does not allow deletes, so expired snapshots stay in it");
         }
         result.map_err(|error| match self.store.planned.config.endpoint_without_bucket() {
@@ -58,6 +67,13 @@ impl Data {
         let reached = restic.check_connection().await;
         reached.map_err(|error| format!("cannot use snapshot store {} for volumes: {error}", restic.store.store))
     }
+}
+
+/// A large archive or dump is uploaded in parts, which a policy or a proxy can refuse although it allows other writes.
+async fn check_multipart(store: &Store, path: &Path) -> Result<(), String> {
+    let uploaded = store.uploads.put_as_part(path, CONTENT).await;
+    uploaded.map_err(|error| store.failed("make a multipart upload to", &error))?;
+    check_reads(store, path).await
 }
 
 async fn check_reads(store: &Store, path: &Path) -> Result<(), String> {

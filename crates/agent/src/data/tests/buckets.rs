@@ -89,7 +89,7 @@ async fn a_listing_with_any_failed_request_is_not_complete() {
 }
 
 #[tokio::test]
-async fn the_check_fails_if_any_request_of_a_restore_does() {
+async fn the_check_fails_if_any_request_of_a_backup_or_restore_does() {
     let bucket = FakeBucket::start();
     let (data, _dir) = node(bucket.config());
     let mut rules: Vec<fn(&BucketRequest) -> bool> = vec![
@@ -98,6 +98,9 @@ async fn the_check_fails_if_any_request_of_a_restore_does() {
         |request| request.method == "HEAD",
         |request| request.method == "LIST",
         |request| request.headers.contains_key("range"),
+        |request| request.query.contains_key("uploads"),
+        |request| request.query.contains_key("partNumber"),
+        |request| request.method == "POST" && request.query.contains_key("uploadId"),
     ];
     if Version::installed().await.is_ok() {
         rules.push(|request| !request.headers["user-agent"].contains("object_store"));
@@ -123,7 +126,7 @@ async fn the_check_passes_with_object_lock_and_without_checksums_and_shares_no_k
         let (data, _dir) = node(bucket.config());
         tokio::try_join!(data.check_store(), data.check_store()).unwrap();
         let writes = bucket.take_requests().into_iter().filter(|request| request.method == "PUT");
-        assert_eq!(writes.map(|request| request.key).collect::<BTreeSet<_>>().len(), 2);
+        assert_eq!(writes.map(|request| request.key).collect::<BTreeSet<_>>().len(), 4);
         assert!(data.store().unwrap().objects.list_with_delimiter(None).await.unwrap().common_prefixes.is_empty());
     }
 }
