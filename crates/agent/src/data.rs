@@ -1,6 +1,6 @@
 //! Snapshots of app data: taking, storing and verifying them, and restoring them into new volumes.
 //!
-//! Volumes are stored with restic, or else archived, as they are while their container is paused. The result is what a
+//! Volumes are stored with restic, or else archived, as they are while their writers are paused. The result is what a
 //! power loss leaves, which databases can recover from. An app with a dump command is not paused; the command's output is stored instead.
 
 mod anonymize;
@@ -9,6 +9,7 @@ mod command;
 mod compress;
 mod damage;
 mod download;
+mod dump;
 mod extract;
 #[cfg(any(test, feature = "testing"))]
 pub(crate) mod fake_bucket;
@@ -20,6 +21,7 @@ mod prune;
 mod repository;
 mod restic;
 mod restore;
+mod snapshot_error;
 mod snapshots;
 mod staging;
 mod store_access;
@@ -32,7 +34,9 @@ mod tests;
 mod unpack;
 mod verifications;
 mod verify;
+mod volumes;
 mod wal;
+mod writer;
 
 use crate::blocking_pool::BlockingPool;
 use crate::config::SnapshotKeys;
@@ -45,6 +49,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use stores::{Gathered, LazyStore, Stores};
+use tokio_util::sync::CancellationToken;
 
 /// Snapshots that are in progress or have failed recently, by time and name.
 type Attempts = BTreeMap<(Timestamp, PathId), (DataSnapshot, DataState)>;
@@ -70,6 +75,8 @@ struct Inner {
     dirs: Dirs,
     pool: BlockingPool,
     attempts: Mutex<Attempts>,
+    /// The snapshots in progress, each with the token that cancels it.
+    cancellations: Mutex<Vec<(SnapshotName, CancellationToken)>>,
     /// The last scheduled backup of each app and volume, for when the store cannot be listed.
     last_backups: Mutex<BTreeMap<(PathId, Option<InstanceId>), DataSnapshot>>,
     /// Instances whose restore command did not finish, and whose containers may still be running.
@@ -94,6 +101,7 @@ impl Data {
             dirs,
             pool,
             attempts: Mutex::default(),
+            cancellations: Mutex::default(),
             last_backups: Mutex::default(),
             interrupted,
             verifications,
@@ -139,6 +147,11 @@ impl Data {
             DataQuery::Take(request) => {
                 self.in_current_store().start_snapshot(docker.clone(), *request).map(|()| Vec::new())
             }
+            DataQuery::Cancel(name) => {
+                tokio::join!(self.cancel_snapshot(&name), self.cancel_verification(&name));
+                Ok(Vec::new())
+            }
+            DataQuery::Evict(request) => self.in_current_store().evict(&request).await.map(|()| Vec::new()),
             DataQuery::Remove(name) => self.remove(&name).await.map(|()| Vec::new()),
             DataQuery::Verify(request) => self.start_verification(docker.clone(), *request).map(|()| Vec::new()),
         }

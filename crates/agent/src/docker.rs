@@ -52,7 +52,7 @@ pub use volumes::VolumeError;
 pub(crate) use bind_mounts::StagingDir;
 pub(crate) use check_output::redactor_for;
 pub(crate) use error::Error;
-pub(crate) use freeze::PAUSE_MAX;
+pub(crate) use freeze::{PAUSE_MAX, ResumedEarly};
 pub(crate) use log_files::LogFile;
 pub(crate) use post_mortem::{ContainerPostMortem, PostMortem};
 pub(crate) use stdin::StdinError;

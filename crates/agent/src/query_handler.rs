@@ -153,7 +153,7 @@ impl QueryHandler {
     }
 
     async fn send_data(&self, query: DataQuery, has_heartbeats: bool, mut link: Link<Stream>) -> Result<(), Error> {
-        let must_finish = matches!(query, DataQuery::Remove(_));
+        let must_finish = matches!(query, DataQuery::Remove(_) | DataQuery::Evict(_));
         let mut work = Box::pin(self.data.handle(&self.docker, query));
         let responses = loop {
             match timeout(HEARTBEAT_INTERVAL, &mut work).await {

@@ -182,8 +182,8 @@ impl Scoped {
             | DataQuery::ListArchivers
             | DataQuery::CheckStores(_) => None,
             DataQuery::FlushWal(app) => Some(app),
-            DataQuery::Take(it) => Some(&it.name),
-            DataQuery::Remove(it) => Some(&it.name),
+            DataQuery::Take(request) | DataQuery::Evict(request) => Some(&request.name),
+            DataQuery::Remove(snapshot) | DataQuery::Cancel(snapshot) => Some(&snapshot.name),
             DataQuery::Verify(it) => Some(&it.snapshot.name),
         };
         if let Some(name) = name.filter(|it| !part.scope.covers(it.as_str())) {

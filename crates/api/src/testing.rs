@@ -539,6 +539,8 @@ impl ControlPlane for FakeControlPlane {
             DataQuery::ListWindows
             | DataQuery::ListNamedWindows(_)
             | DataQuery::ListArchivers
+            | DataQuery::Cancel(_)
+            | DataQuery::Evict(_)
             | DataQuery::FlushWal(_) => Vec::new(),
             DataQuery::CheckStores(candidate) => {
                 let is_read_only = candidate.is_some_and(|store| store.location.url == "/read-only");

@@ -166,3 +166,49 @@ fn neither_starting_commands_nor_a_crash_leave_a_container_paused() {
     dev.kill_hard();
     eventually("the container resumes without its agent", seconds(30), || is("running"));
 }
+
+/// The writer overwrites the counters `a` and `b` in turn, so they differ by at most 1 at any moment.
+const SHARING_FILE: &str = r#"
+project: shop
+defaults:
+  image: ekiden-demo-shell:1
+  cpus: 0.1
+  mem: 32MiB
+  labels: { EKIDEN_MIN_LIVE: "0" }
+apps:
+  owner:
+    run: "trap exit TERM; cat /data/a /data/b > /data/loaded; while true; do sleep 0.2; done"
+    volumes: { data: { path: /data, size: 16MiB } }
+    health: { command: "test -e /data/loaded", interval: 1s, grace: 30s }
+  writer:
+    run: "trap exit TERM; n=0; while true; do n=$((n + 1)); echo $n 1<>/data/a; echo $n 1<>/data/b; sleep 0.01; done"
+    volumes: { data: { path: /data, app: owner } }
+    health: { command: "test -s /data/b", interval: 1s, grace: 30s }
+"#;
+
+#[test]
+fn snapshot_pauses_a_sharer_and_import_waits_for_it() {
+    if !have(&[Tool::Docker]) {
+        return;
+    }
+    if stdout_of("id", &["-u"]).trim() != "0" {
+        test_skip::skip("restoring the owners of files needs root");
+        return;
+    }
+    docker::image_with_shell();
+    let dev = Dev::start(&[]);
+    let cluster = dev.cluster();
+    let succeeds = |args: &[&str]| {
+        let done = run_cli(&cluster, args);
+        assert_eq!(done.code, 0, "{args:?}: {done:?}");
+        done.out
+    };
+    let file = dev.scratch.write("ekiden.yaml", SHARING_FILE);
+    succeeds(&["deploy", file.to_str().expect("a path"), "--wait"]);
+    succeeds(&["data", "snapshot", "/shop/owner"]);
+    succeeds(&["data", "import", "/shop/owner", "/shop/owner", "--yes"]);
+
+    let loaded = succeeds(&["exec", "/shop/writer", "--", "cat", "/data/loaded"]);
+    let counters: Vec<u64> = loaded.lines().map(|line| line.parse().expect("a number")).collect();
+    assert!(matches!(counters[..], [first, second] if first == second || first == second + 1), "{counters:?}");
+}

@@ -13,6 +13,9 @@ const CHUNK: usize = 1 << 20;
 /// A compressed file that is being written.
 pub(super) type Compressed = zstd::Encoder<'static, BufWriter<File>>;
 
+/// The size of a snapshot's data, and its compressed size, in bytes.
+pub(super) type Sizes = (u64, u64);
+
 /// Creates a compressed file.
 pub(super) fn create(path: &Path) -> io::Result<Compressed> {
     let file = crate::dirs::private().create(true).truncate(true).write(true).open(path)?;

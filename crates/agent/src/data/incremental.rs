@@ -5,17 +5,17 @@
 //! store. A draft is inconsistent, so no description ever refers to one.
 
 use super::Data;
-use super::changes::{self, Survey};
+use super::changes::Survey;
 use super::repository::{Objects, Repository};
 use super::restic::{BackupRun, Error, Restic, Version};
+use super::snapshot_error::SnapshotError;
 use super::snapshots::Selection;
 use super::staging::Staging;
-use crate::volume_copy::{TIMESTAMP_TICK, flush};
+use super::volumes::Volumes;
+use crate::volume_copy::TIMESTAMP_TICK;
 use model::protocol::{DataState, StoreLayout};
 use model::{DataSnapshot, InstanceId, PathId, ResticSnapshot, SnapshotFormat, Timestamp};
 use std::ffi::OsString;
-use std::io;
-use std::path::PathBuf;
 use std::time::{Duration, Instant, SystemTime};
 use tokio::time::sleep;
 
@@ -27,8 +27,8 @@ const LOCK_WAIT_MAX: Duration = Duration::from_mins(35);
 const LOCK_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// How long the data of an attempt stays if its agent crashes, and if it fails. A retry need not upload it again.
-const KEPT_AFTER_CRASH_MS: u64 = 24 * 60 * 60 * 1000;
-const KEPT_AFTER_FAILURE_MS: u64 = 60 * 60 * 1000;
+const CRASHED_UPLOAD_RETENTION_MS: u64 = 24 * 60 * 60 * 1000;
+const FAILED_UPLOAD_RETENTION_MS: u64 = 60 * 60 * 1000;
 
 /// Stands for the data of a pass that does not finish, which has no snapshot ID.
 const UNFINISHED: &str = "unfinished";
@@ -51,7 +51,7 @@ pub(super) struct Backup {
     data: Data,
     restic: Restic,
     repository: Repository,
-    dir: PathBuf,
+    source: Volumes,
     volumes: Vec<OsString>,
     /// The volume's previous snapshot, and then the latest pass.
     parent: Option<String>,
@@ -70,126 +70,115 @@ pub(super) struct StagedPass {
 }
 
 impl Data {
-    /// Prepares an incremental snapshot of the volumes in `dir`, if this node can take one. The volume's latest
+    /// Prepares an incremental snapshot of `source`, if this node can take one. The volume's latest
     /// snapshot with one of `names` shows which files are unchanged.
     pub(super) async fn begin_backup(
         &self,
         volume: InstanceId,
         names: &[PathId],
-        dir: PathBuf,
-    ) -> Result<Method, String> {
+        source: Volumes,
+    ) -> Result<Method, SnapshotError> {
         let version = match Version::installed().await {
             Ok(version) => version,
             Err(reason) => return Ok(Method::Archive(reason)),
         };
-        let Some(key) = self.encryption_key().await? else {
+        let Some(key) = self.encryption_key().await.map_err(SnapshotError::Store)? else {
             return Ok(Method::Archive(
                 "neither the cluster settings nor the agent's `key_file` have a snapshot key".to_owned(),
             ));
         };
-        let surveyed = dir.clone();
-        if let Some(reason) = obstacle(&self.in_volumes(move || changes::survey(&surveyed, None)).await?, version) {
+        if let Some(reason) = obstacle(&source.survey(None).await?, version) {
             return Ok(Method::Archive(reason.to_owned()));
         }
-        let listed = dir.clone();
-        let list = move || std::fs::read_dir(listed)?.map(|entry| Ok(entry?.file_name())).collect();
-        let volumes = self.in_volumes(list).await?;
-        let repository = self.store()?.repository_for(volume, &key.id()).await?;
+        let volumes = source.names().await?;
+        let store = self.store().map_err(SnapshotError::Store)?;
+        let repository = store.repository_for(volume, &key.id()).await.map_err(SnapshotError::Store)?;
         let restic = self.restic(version, &repository, key);
-        if !repository.exists().await? {
-            restic.init().await.map_err(|error| error.to_string())?;
-            repository.sync().await?;
+        if !repository.exists().await.map_err(SnapshotError::Store)? {
+            restic.init().await?;
+            repository.sync().await.map_err(SnapshotError::Store)?;
         }
         // Without a parent, restic reads every file, but still stores only the changes.
-        let stored = self.store()?.select(Selection::Names(names)).await.unwrap_or_default().snapshots;
+        let stored = store.select(Selection::Names(names)).await.unwrap_or_default().snapshots;
         let intact = stored.iter().filter(|(_, state)| *state == DataState::Kept).map(|(snapshot, _)| snapshot);
         let earlier = intact.filter(|snapshot| snapshot.restic().is_some_and(|own| own.repository == repository.name));
         let parent = earlier.max_by_key(|snapshot| snapshot.taken).and_then(DataSnapshot::restic);
         let parent = parent.map(|parent| parent.id.clone());
-        repository.discard(UNFINISHED, now().plus_ms(KEPT_AFTER_CRASH_MS)).await?;
-        let earlier_packs = repository.list("data").await?;
+        repository
+            .discard(UNFINISHED, now().plus_ms(CRASHED_UPLOAD_RETENTION_MS))
+            .await
+            .map_err(SnapshotError::Store)?;
+        let earlier_packs = repository.list("data").await.map_err(SnapshotError::Store)?;
         let (data, passes, unsettled_since) = (self.clone(), Vec::new(), None);
-        let backup = Backup { data, restic, repository, dir, volumes, parent, passes, unsettled_since, earlier_packs };
+        let backup =
+            Backup { data, restic, repository, source, volumes, parent, passes, unsettled_since, earlier_packs };
         Ok(Method::Incremental(Box::new(backup)))
-    }
-
-    async fn in_volumes<T: Send + 'static>(
-        &self,
-        work: impl FnOnce() -> io::Result<T> + Send + 'static,
-    ) -> Result<T, String> {
-        let result = self.inner.pool.run(work).await.map_err(|error| error.to_string())?;
-        result.map_err(|error| format!("cannot read the volumes: {error}"))
     }
 }
 
 impl Backup {
     /// Stores drafts until another one would not shorten the pause much, and prepares the last pass.
-    pub(super) async fn store_drafts(&mut self) -> Result<Staging, Error> {
+    pub(super) async fn store_drafts(&mut self) -> Result<Staging, SnapshotError> {
         let mut previous = Duration::MAX;
         loop {
             if self.unsettled_since.is_some() {
-                self.survey(self.unsettled_since).await?;
+                self.source.survey(self.unsettled_since).await?;
                 // Otherwise the new change times would count as unsettled again.
                 sleep(TIMESTAMP_TICK).await;
             }
             let started = Instant::now();
-            self.unsettled_since = Some(self.flush().await?);
+            self.unsettled_since = Some(self.source.flush().await?);
             let draft = self.pass(false).await?;
             let duration = started.elapsed();
             if duration <= SHORT_PASS || duration > previous / 2 {
                 let staging = Box::pin(self.data.stage(&self.restic, &self.repository, &draft)).await?;
                 // This leaves less for the flush in the pause.
-                return self.flush().await.map(|_| staging);
+                return self.source.flush().await.map(|_| staging);
             }
             previous = duration;
         }
     }
 
     /// Writes the last changes to the node's disk while the app is paused.
-    pub(super) async fn store_paused(&self, staging: &Staging) -> Result<StagedPass, Error> {
-        let survey = self.survey(self.unsettled_since).await?;
+    pub(super) async fn store_paused(&self, staging: &Staging) -> Result<StagedPass, SnapshotError> {
         // After the flush, a write to a mapped page changes the file's times again, which the next snapshot relies on.
-        let (data, dir) = (self.data.clone(), self.dir.clone());
-        let flushed = tokio::spawn(async move { data.in_volumes(move || flush(&dir)).await });
-        let run = BackupRun { dir: &self.dir, volumes: &self.volumes, parent: self.parent.as_deref(), is_exact: true };
-        let id = while_disk_has_room(&staging.restic, staging.restic.backup(&run)).await?;
-        flushed.await.map_err(|error| error.to_string())??;
+        tokio::try_join!(self.source.survey(self.unsettled_since), self.source.flush())?;
+        let parent = self.parent.as_deref();
+        let run = BackupRun { dir: &self.source.dir, volumes: &self.volumes, parent, is_exact: true };
+        let read = async { Ok(while_disk_has_room(&staging.restic, staging.restic.backup(&run)).await?) };
+        let (id, survey) = self.source.read_unchanged(Box::pin(read)).await?;
         Ok(StagedPass { id, survey })
     }
 
     /// Uploads the last pass, after the app has resumed.
-    pub(super) async fn upload(&mut self, staging: &Staging, pass: StagedPass) -> Result<Survey, Error> {
+    pub(super) async fn upload(&mut self, staging: &Staging, pass: StagedPass) -> Result<Survey, SnapshotError> {
         // The copy gets a new ID, which restic does not report.
-        let before = self.repository.list("snapshots").await?;
+        let before = self.repository.list("snapshots").await.map_err(SnapshotError::Store)?;
         self.when_unlocked(|| self.restic.copy_from(&staging.dir, &pass.id)).await?;
         let id = self.stored_id(|id| !before.contains_key(id)).await?;
         self.passes.push(id);
         Ok(pass.survey)
     }
 
-    /// Stores the snapshot of an app that is not running, and fails if it starts to write meanwhile.
-    pub(super) async fn store_stopped(&mut self) -> Result<Survey, Error> {
-        let unsettled_since = self.flush().await?;
-        self.survey(Some(unsettled_since)).await?;
-        let before = self.survey(None).await?;
-        self.pass(true).await?;
-        if self.survey(None).await? != before {
-            return Err("the volumes changed while they were being read; take the snapshot again".to_owned().into());
-        }
-        Ok(before)
+    /// Stores volumes that have no writer in a single pass. If one starts meanwhile, that pass counts as a draft.
+    pub(super) async fn store_stopped(&mut self) -> Result<Survey, SnapshotError> {
+        let source = self.source.clone();
+        let flushed = source.flush().await?;
+        source.survey(self.unsettled_since.replace(flushed).or(Some(flushed))).await?;
+        Ok(source.read_unchanged(Box::pin(async { Ok(self.pass(true).await?) })).await?.1)
     }
 
     /// Describes the last pass as `snapshot`, if it has succeeded, and discards the other passes.
     pub(super) async fn finish(
         mut self,
-        last_pass: Result<Survey, Error>,
+        last_pass: Result<Survey, SnapshotError>,
         snapshot: &mut DataSnapshot,
-    ) -> Result<(), String> {
+    ) -> Result<(), SnapshotError> {
         let result = match last_pass {
             Ok(survey) => self.describe(&survey, snapshot).await,
-            Err(error) => Err(error.to_string()),
+            Err(error) => Err(error),
         };
-        let kept_ms = if result.is_ok() { 0 } else { KEPT_AFTER_FAILURE_MS };
+        let kept_ms = if result.is_ok() { 0 } else { FAILED_UPLOAD_RETENTION_MS };
         let drafts = self.passes.iter().map(|id| (id.as_str(), kept_ms));
         for (id, kept_ms) in drafts.chain([(UNFINISHED, 0)]) {
             if let Err(error) = self.repository.discard(id, now().plus_ms(kept_ms)).await {
@@ -203,15 +192,15 @@ impl Backup {
         result
     }
 
-    async fn describe(&mut self, survey: &Survey, snapshot: &mut DataSnapshot) -> Result<(), String> {
-        if let Some(reason) = obstacle(survey, self.restic.version) {
-            return Err(format!("{reason}; take the snapshot again"));
+    async fn describe(&mut self, survey: &Survey, snapshot: &mut DataSnapshot) -> Result<(), SnapshotError> {
+        if let Some(limitation) = obstacle(survey, self.restic.version) {
+            return Err(SnapshotError::Unsupported { limitation });
         }
-        let packs = self.repository.list("data").await?;
+        let packs = self.repository.list("data").await.map_err(SnapshotError::Store)?;
         let added = packs.iter().filter(|(name, _)| !self.earlier_packs.contains_key(*name));
         (snapshot.bytes, snapshot.kept_bytes) = (survey.bytes, added.map(|(_, bytes)| bytes).sum());
         // From here on it is not a draft: the description may be stored even if writing it fails.
-        let id = self.passes.pop().ok_or("no pass has finished")?;
+        let id = self.passes.pop().ok_or_else(|| Error::Restic("no pass has finished".to_owned()))?;
         snapshot.format = SnapshotFormat::Restic(Box::new(ResticSnapshot {
             repository: self.repository.name.clone(),
             id,
@@ -220,9 +209,9 @@ impl Backup {
             has_holes: survey.hole_bytes > 0,
             is_inaccessible: false,
         }));
-        let store = self.data.store()?;
+        let store = self.data.store().map_err(SnapshotError::Store)?;
         snapshot.origin.node_local = store.is_node_local().await;
-        store.save_description(snapshot, StoreLayout::Nested).await
+        store.save_description(snapshot, StoreLayout::Nested).await.map_err(SnapshotError::Store)
     }
 
     /// Stores a snapshot directly in the repository, and returns its ID.
@@ -231,7 +220,7 @@ impl Backup {
         let id = self.stored_id(|id| id.starts_with(&short_id)).await?;
         self.passes.push(id.clone());
         if !is_exact {
-            self.repository.discard(&id, now().plus_ms(KEPT_AFTER_CRASH_MS)).await?;
+            self.repository.discard(&id, now().plus_ms(CRASHED_UPLOAD_RETENTION_MS)).await?;
         }
         self.parent = Some(id.clone());
         Ok(id)
@@ -243,7 +232,7 @@ impl Backup {
             Some(id) if self.repository.has_snapshot(id).await? => Some(id.as_str()),
             _ => None,
         };
-        self.restic.backup(&BackupRun { dir: &self.dir, volumes: &self.volumes, parent, is_exact }).await
+        self.restic.backup(&BackupRun { dir: &self.source.dir, volumes: &self.volumes, parent, is_exact }).await
     }
 
     /// Repeats a write to the repository for as long as a prune has locked it, and once after a stall.
@@ -269,16 +258,6 @@ impl Backup {
             [id] => Ok((*id).clone()),
             ids => Err(Error::Restic(format!("the store lists {} new snapshots instead of one", ids.len()))),
         }
-    }
-
-    async fn survey(&self, unsettled_since: Option<SystemTime>) -> Result<Survey, Error> {
-        let dir = self.dir.clone();
-        Ok(self.data.in_volumes(move || changes::survey(&dir, unsettled_since)).await?)
-    }
-
-    async fn flush(&self) -> Result<SystemTime, Error> {
-        let dir = self.dir.clone();
-        Ok(self.data.in_volumes(move || flush(&dir)).await?)
     }
 }
 

@@ -1,5 +1,8 @@
 //! Writes a directory as a tar archive.
 
+use super::compress::{self, Sizes};
+use super::snapshot_error::SnapshotError;
+use super::volumes::Volumes;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::fs::{self, Metadata};
@@ -7,14 +10,24 @@ use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
-use std::time::Instant;
 use tar::{Builder, EntryType, Header};
+use tokio_util::sync::CancellationToken;
+
+/// Writes a compressed archive of the volumes to `file`. Dropping the future stops the work.
+pub(super) async fn archive(volumes: &Volumes, file: PathBuf) -> Result<Sizes, SnapshotError> {
+    let (dir, cancelled) = (volumes.dir.clone(), CancellationToken::new());
+    let _cancel_on_drop = cancelled.clone().drop_guard();
+    let write = move || -> io::Result<Sizes> {
+        let (compressed, bytes) = pack(&dir, compress::create(&file)?, cancelled)?;
+        Ok((bytes, compress::finish(compressed)?))
+    };
+    let read = async { volumes.pool.run(write).await?.map_err(SnapshotError::Archive) };
+    Ok(volumes.read_unchanged(read).await?.0)
+}
 
 /// Archives everything in a directory except sockets, which `tar` skips too. Returns the writer and the size of the files.
-///
-/// Fails with `TimedOut` after `deadline`.
-pub(super) fn pack<W: Write>(dir: &Path, to: W, deadline: Option<Instant>) -> io::Result<(W, u64)> {
-    let mut archive = Builder::new(DeadlineWriter { to, deadline });
+pub(super) fn pack<W: Write>(dir: &Path, to: W, cancelled: CancellationToken) -> io::Result<(W, u64)> {
+    let mut archive = Builder::new(CancellableWriter { to, cancelled });
     archive.follow_symlinks(false);
     let mut packer = Packer { archive, linked: HashMap::new(), pending: vec![PathBuf::new()], bytes: 0 };
     while let Some(parent) = packer.pending.pop() {
@@ -64,10 +77,6 @@ impl<W: Write> Packer<W> {
         if kind.is_file() {
             self.archive.append_path_with_name(path, &name)?;
             self.bytes += metadata.len();
-            // The header has the earlier size, so the rest of the archive would be unreadable.
-            if fs::symlink_metadata(path)?.len() != metadata.len() {
-                return Err(io::Error::other("the file changed while it was being read"));
-            }
             return Ok(());
         }
         let mut header = header(&metadata);
@@ -108,16 +117,16 @@ fn header(metadata: &Metadata) -> Header {
     header
 }
 
-/// A writer that fails after a deadline, also in the middle of a large file.
-struct DeadlineWriter<W> {
+/// A writer that fails once it is cancelled, also in the middle of a large file.
+struct CancellableWriter<W> {
     to: W,
-    deadline: Option<Instant>,
+    cancelled: CancellationToken,
 }
 
-impl<W: Write> Write for DeadlineWriter<W> {
+impl<W: Write> Write for CancellableWriter<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.deadline.is_some_and(|it| Instant::now() >= it) {
-            return Err(io::ErrorKind::TimedOut.into());
+        if self.cancelled.is_cancelled() {
+            return Err(io::Error::other("cancelled"));
         }
         self.to.write(bytes)
     }

@@ -20,6 +20,7 @@ use std::error::Error;
 use std::io::Read;
 use std::sync::Arc;
 use std::time::SystemTime;
+use tokio::io::AsyncRead;
 use tokio_util::io::{StreamReader, SyncIoBridge};
 
 /// The extensions of a snapshot's data, of its description and of its verification result.
@@ -76,14 +77,14 @@ impl Store {
         }
     }
 
-    /// Stores a file as the data of a snapshot. On success the snapshot survives a power loss.
+    /// Stores `content` as the data of a snapshot. On success the snapshot survives a power loss.
     pub(super) async fn save(
         &self,
         snapshot: &DataSnapshot,
-        file: &std::path::Path,
+        content: impl AsyncRead + Unpin,
         layout: StoreLayout,
     ) -> Result<(), String> {
-        if let Err(error) = self.write(snapshot, file, layout).await {
+        if let Err(error) = self.write(snapshot, content, layout).await {
             let _ = self.remove(&snapshot.name, snapshot.taken).await;
             return Err(self.failed("write to", &*error));
         }
@@ -106,13 +107,12 @@ impl Store {
     async fn write(
         &self,
         snapshot: &DataSnapshot,
-        file: &std::path::Path,
+        content: impl AsyncRead + Unpin,
         layout: StoreLayout,
     ) -> Result<(), Box<dyn Error + Send + Sync>> {
         let key = Key { name: snapshot.name.clone(), taken: snapshot.taken, layout };
         let data = self.path(&key, DATA);
-        let from = tokio::fs::File::open(file).await?;
-        self.uploads.upload(&data, from, snapshot.kept_bytes).await?;
+        self.uploads.upload(&data, content, snapshot.kept_bytes).await?;
         Ok(self.sync(&data).await?)
     }
 

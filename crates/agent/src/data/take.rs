@@ -1,29 +1,18 @@
-//! Taking a snapshot, and removing the older ones that it replaces.
+//! Starting and cancelling a snapshot, and removing the older ones that it replaces.
 
-use super::changes::Survey;
-use super::command::{self, DumpOutput, Tail, WAITING_MAX};
-use super::incremental::{Backup, Method};
+use super::Data;
 use super::objects::CONCURRENT_REQUESTS;
-use super::{Data, compress, pack, restic};
-use crate::docker::{Docker, PAUSE_MAX};
-use model::protocol::{DataState, FromExec, StoreLayout, TakeSnapshotRequest, ToExec};
-use model::{
-    BACKUP_CLOCK_SKEW_MS, DataSnapshot, InstanceId, SnapshotFormat, SnapshotName, Stream, Timestamp, select_snapshot,
-};
-use std::io;
-use std::path::PathBuf;
-use std::sync::PoisonError;
+use super::snapshot_error::SnapshotError;
+use super::writer::SnapshotWriter;
+use crate::docker::Docker;
+use model::protocol::{DataState, TakeSnapshotRequest};
+use model::{BACKUP_CLOCK_SKEW_MS, DataSnapshot, SnapshotName, Timestamp, select_snapshot};
+use std::sync::{MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-use tokio::sync::mpsc;
-
-/// How often the container is paused at most, if a prune has deleted data that the snapshot needs each time.
-const PAUSES_MAX: u32 = 3;
+use tokio_util::sync::CancellationToken;
 
 /// The number of failed attempts that stay in the list.
 const FAILURES_MAX: usize = 20;
-
-/// The size of a snapshot's data, and its compressed size, in bytes.
-type Sizes = (u64, u64);
 
 impl Data {
     /// Starts a snapshot in the background, so that it continues if the caller disconnects.
@@ -42,29 +31,51 @@ impl Data {
         }
         attempts.insert(key.clone(), (snapshot.clone(), DataState::Making));
         drop(attempts);
-        let data = self.clone();
+        let (data, id, cancelled) = (self.clone(), snapshot.id(), CancellationToken::new());
+        self.cancellations().push((id.clone(), cancelled.clone()));
         tokio::spawn(async move {
-            if data.is_backed_up(&request).await {
-                data.attempts().remove(&key);
-                return;
-            }
-            let started = Instant::now();
-            if let Err(reason) = Box::pin(data.take(&docker, &request, &mut snapshot)).await {
-                tracing::warn!(snapshot = %snapshot.id(), app = %snapshot.app, reason, "snapshot failed");
+            let writer = SnapshotWriter { data: &data, docker: &docker, request: &request, cancelled: &cancelled };
+            if let Err(error) = Box::pin(data.take(&writer, &mut snapshot)).await {
+                let reason = error.to_string();
+                tracing::warn!(snapshot = %id, app = %snapshot.app, reason, "snapshot failed");
                 data.attempts().insert(key, (snapshot, DataState::Failed(reason)));
-                return;
+            } else {
+                data.attempts().remove(&key);
             }
-            let (id, seconds) = (snapshot.id(), started.elapsed().as_secs_f64());
-            tracing::info!(snapshot = %id, app = %snapshot.app, bytes = snapshot.bytes, seconds, "snapshot stored");
-            if snapshot.origin.scheduled {
-                let mut last_backups = data.inner.last_backups.lock().unwrap_or_else(PoisonError::into_inner);
-                last_backups.insert((snapshot.name.clone(), snapshot.origin.volume), snapshot);
-            }
-            if let Err(reason) = data.evict(&request).await {
-                tracing::warn!(name = %request.name, reason, "cannot remove old snapshots");
-            }
-            data.attempts().remove(&key);
+            data.cancellations().retain(|(running, _)| *running != id);
         });
+        Ok(())
+    }
+
+    /// Stops a snapshot if it is being taken, and waits until it has ended.
+    pub(super) async fn cancel_snapshot(&self, name: &SnapshotName) {
+        let running = || self.cancellations().iter().find(|(id, _)| id == name).cloned();
+        while let Some((_, cancelled)) = running() {
+            cancelled.cancel();
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    }
+
+    fn cancellations(&self) -> MutexGuard<'_, Vec<(SnapshotName, CancellationToken)>> {
+        self.inner.cancellations.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn take(&self, writer: &SnapshotWriter<'_>, snapshot: &mut DataSnapshot) -> Result<(), SnapshotError> {
+        let request = writer.request;
+        if writer.cancelled.run_until_cancelled(self.is_backed_up(request)).await.ok_or(SnapshotError::Cancelled)? {
+            return Ok(());
+        }
+        let started = Instant::now();
+        writer.write(snapshot).await?;
+        let (id, seconds) = (snapshot.id(), started.elapsed().as_secs_f64());
+        tracing::info!(snapshot = %id, app = %snapshot.app, bytes = snapshot.bytes, seconds, "snapshot stored");
+        if snapshot.origin.scheduled {
+            let mut last_backups = self.inner.last_backups.lock().unwrap_or_else(PoisonError::into_inner);
+            last_backups.insert((snapshot.name.clone(), snapshot.origin.volume), snapshot.clone());
+        }
+        if let Err(reason) = self.evict(request).await {
+            tracing::warn!(name = %request.name, reason, "cannot remove old snapshots");
+        }
         Ok(())
     }
 
@@ -78,48 +89,7 @@ impl Data {
         stored.iter().any(|(it, state)| *state == DataState::Kept && is_same_backup(it, request, due))
     }
 
-    async fn take(
-        &self,
-        docker: &Docker,
-        request: &TakeSnapshotRequest,
-        snapshot: &mut DataSnapshot,
-    ) -> Result<(), String> {
-        if let Some(pending) = request.reservation.and_then(|it| self.inner.dirs.pending_restore(it)) {
-            return Err(format!("the volume is incomplete: the restore of {pending} has not finished"));
-        }
-        let id = request.reservation.or(request.instance).ok_or("the app has no volume and no running instance")?;
-        if request.dump.is_none() && request.layout == StoreLayout::Nested {
-            let names = [request.name.clone(), (&request.app).into()];
-            match self.begin_backup(snapshot.origin.volume.unwrap_or(id), &names, self.volumes_dir(request)?).await? {
-                Method::Incremental(mut backup) => {
-                    let last_pass = match request.instance {
-                        Some(instance) => Box::pin(store_running(&mut backup, docker, instance)).await,
-                        None => Box::pin(backup.store_stopped()).await,
-                    };
-                    return backup.finish(last_pass, snapshot).await;
-                }
-                Method::Archive(reason) => {
-                    tracing::warn!(snapshot = %snapshot.id(), reason, "taking a full, unencrypted archive");
-                    snapshot.format = SnapshotFormat::Fallback { reason };
-                }
-            }
-        }
-        let file = self.on_disk(move |dirs| dirs.snapshot_staging_path(id)).await?;
-        let stored = async {
-            (snapshot.bytes, snapshot.kept_bytes) = match (&request.dump, request.instance) {
-                (Some(line), Some(instance)) => self.dump(docker, instance, line, file.clone()).await?,
-                (Some(_), None) => return Err("the dump command needs a running instance".to_owned()),
-                (None, _) => self.archive(docker, request, &snapshot.format, file.clone()).await?,
-            };
-            snapshot.origin.node_local = self.store()?.is_node_local().await;
-            self.store()?.save(snapshot, &file, request.layout).await
-        };
-        let stored = stored.await;
-        let _ = tokio::fs::remove_file(&file).await;
-        stored
-    }
-
-    async fn evict(&self, request: &TakeSnapshotRequest) -> Result<(), String> {
+    pub(super) async fn evict(&self, request: &TakeSnapshotRequest) -> Result<(), String> {
         // The leader removes scheduled backups, because only it knows which are in use.
         if request.due.is_some() {
             return Ok(());
@@ -141,112 +111,6 @@ impl Data {
                 .collect::<Result<(), _>>()?;
         }
         Ok(())
-    }
-
-    fn volumes_dir(&self, request: &TakeSnapshotRequest) -> Result<PathBuf, String> {
-        let dir = request.reservation.map(|it| self.inner.dirs.reservation_dir(it)).filter(|it| it.is_dir());
-        dir.ok_or_else(|| {
-            "the app has no dump command, and no volume on the disk of this node; for a shared volume, name its owner"
-                .to_owned()
-        })
-    }
-
-    /// Archives an app's volumes while its container is paused.
-    async fn archive(
-        &self,
-        docker: &Docker,
-        request: &TakeSnapshotRequest,
-        format: &SnapshotFormat,
-        file: PathBuf,
-    ) -> Result<Sizes, String> {
-        let dir = self.volumes_dir(request)?;
-        let limitation = match format {
-            SnapshotFormat::Fallback { reason } => reason,
-            _ => "the cluster's format version is below 12",
-        };
-        let paused = match request.instance {
-            Some(instance) => Some(docker.freeze(instance).await.map_err(|it| it.to_string())?),
-            None => None,
-        };
-        let deadline = paused.is_some().then(|| Instant::now() + PAUSE_MAX);
-        let work = self.inner.pool.run(move || {
-            let (compressed, bytes) = pack::pack(&dir, compress::create(&file)?, deadline)?;
-            Ok((bytes, compress::finish(compressed)?))
-        });
-        let result: Result<io::Result<Sizes>, _> = match paused {
-            None => work.await,
-            Some(paused) => {
-                // The work checks the deadline itself, but not while it waits for a thread or for a hung disk.
-                let result = tokio::time::timeout(PAUSE_MAX + Duration::from_secs(1), work).await;
-                paused.resume().await?;
-                result.unwrap_or_else(|_| Ok(Err(io::ErrorKind::TimedOut.into())))
-            }
-        };
-        result.map_err(|it| it.to_string())?.map_err(|error| match error.kind() {
-            io::ErrorKind::TimedOut if deadline.is_some() => format!(
-                "the volumes cannot be read within the {} s for which a container may be paused; stop the app first, \
-                 or give it a dump command. The snapshot is not incremental, because {limitation}",
-                PAUSE_MAX.as_secs()
-            ),
-            _ => error.to_string(),
-        })
-    }
-
-    /// Writes the output of a dump command to a file.
-    pub(super) async fn dump(
-        &self,
-        docker: &Docker,
-        instance: InstanceId,
-        line: &str,
-        file: PathBuf,
-    ) -> Result<Sizes, String> {
-        let (input, input_receiver) = mpsc::channel(1);
-        let (output_sender, mut output) = mpsc::channel(WAITING_MAX);
-        let _ = input.send(ToExec::InputEnds).await;
-        let write = self.inner.pool.run(move || {
-            let (mut dump, mut stderr) = (DumpOutput::new(compress::create(&file)?), Tail::default());
-            while let Some(message) = output.blocking_recv() {
-                match message {
-                    FromExec::Output(Stream::Stderr, bytes) => stderr.push(&bytes),
-                    FromExec::Output(_, bytes) => dump.write(&bytes)?,
-                    _ => {}
-                }
-            }
-            let (compressed, bytes) = dump.finish();
-            Ok::<_, io::Error>((bytes, compress::finish(compressed)?, stderr))
-        });
-        let run = async move { docker.exec(&command::dump(instance, line), input_receiver, &output_sender).await };
-        let (written, exit) = tokio::join!(write, run);
-        let written = written.map_err(|it| it.to_string())?;
-        let (bytes, kept_bytes, stderr) =
-            written.map_err(|it| format!("cannot write the dump to the node's disk: {it}"))?;
-        command::check_exit("dump", exit, &stderr)?;
-        bytes.map(|it| (it, kept_bytes)).map_err(|problem| stderr.append_to(problem))
-    }
-}
-
-/// Stores the volumes of a running instance, and pauses it only for the last changes.
-async fn store_running(backup: &mut Backup, docker: &Docker, instance: InstanceId) -> Result<Survey, restic::Error> {
-    let mut n_pauses = 0;
-    loop {
-        let staging = backup.store_drafts().await?;
-        let paused = docker.freeze(instance).await.map_err(|error| error.to_string())?;
-        let started = Instant::now();
-        let result = tokio::time::timeout(PAUSE_MAX, backup.store_paused(&staging)).await;
-        paused.resume().await?;
-        n_pauses += 1;
-        tracing::info!(%instance, ms = started.elapsed().as_millis() as u64, "paused an instance for a snapshot");
-        let pass = result.map_err(|_| {
-            format!(
-                "the files that changed during the snapshot cannot be read within the {} s for which a container may \
-                 be paused; stop the app first, or give it a dump command",
-                PAUSE_MAX.as_secs()
-            )
-        })??;
-        match backup.upload(&staging, pass).await {
-            Err(restic::Error::Damaged(_)) if n_pauses < PAUSES_MAX => {}
-            result => return result,
-        }
     }
 }
 

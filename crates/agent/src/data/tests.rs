@@ -5,3 +5,4 @@ mod buckets;
 mod commands;
 mod incremental;
 mod stores;
+mod volumes;

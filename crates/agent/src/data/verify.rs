@@ -11,7 +11,9 @@ use crate::probe::{OfflineProbe, Prober};
 use agent_core::{Container, OperationResult};
 use model::VerificationOutcome::{Failed, Passed, Readable, Skipped};
 use model::protocol::{Assignment, VerifyRequest, attach_secrets};
-use model::{AppSpec, DataSnapshot, HealthCheck, InstanceId, Resources, Verification, VerificationOutcome};
+use model::{
+    AppSpec, DataSnapshot, HealthCheck, InstanceId, Resources, SnapshotName, Verification, VerificationOutcome,
+};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
@@ -110,6 +112,14 @@ impl Data {
     /// Ends a running verification if the node's instances, which use `assigned`, need its resources.
     pub(crate) fn make_room(&self, assigned: impl FnOnce() -> Resources) {
         self.inner.verifications.make_room(assigned);
+    }
+
+    /// Ends the verification of a snapshot if it is running, and waits for its cleanup.
+    pub(super) async fn cancel_verification(&self, snapshot: &SnapshotName) {
+        while self.inner.verifications.is_verifying(snapshot) {
+            self.inner.verifications.interrupt(Skipped("it was cancelled".to_owned()));
+            sleep(Duration::from_millis(50)).await;
+        }
     }
 
     /// Ends a running verification, and waits briefly for its cleanup.

@@ -8,9 +8,10 @@ use super::{Docker, Error, LABEL_AGENT, LIST_DEADLINE, READ_DEADLINE, WRITE_DEAD
 use crate::processes;
 use bollard::exec::{StartExecOptions, StartExecResults};
 use bollard::query_parameters::{InspectContainerOptions, ListContainersOptions};
+use futures::future::join_all;
 use model::InstanceId;
 use model::catalog::format_agent_id;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::process::Stdio;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -67,9 +68,25 @@ impl PauseLog {
 /// Keeps an instance from being paused while a command starts in it.
 pub(super) type StartPermit = OwnedRwLockReadGuard<()>;
 
+#[derive(Debug, thiserror::Error)]
+#[error("a container was resumed or stopped while its volumes were being read")]
+pub(crate) struct ResumedEarly;
+
+/// Containers that were paused together.
+#[must_use]
+pub(crate) struct PausedContainers<'a>(Vec<PausedContainer<'a>>);
+
+impl PausedContainers<'_> {
+    /// Resumes them all, retrying until that succeeds. Fails if one had not stayed paused.
+    pub(crate) async fn resume(self) -> Result<(), ResumedEarly> {
+        let resumptions: Vec<_> = self.0.into_iter().map(PausedContainer::resume).collect();
+        join_all(resumptions).await.into_iter().collect()
+    }
+}
+
 /// A paused container. If it is dropped, its watchdog resumes it.
 #[must_use]
-pub(crate) struct PausedContainer<'a> {
+struct PausedContainer<'a> {
     docker: &'a Docker,
     instance: InstanceId,
     id: String,
@@ -78,8 +95,7 @@ pub(crate) struct PausedContainer<'a> {
 }
 
 impl PausedContainer<'_> {
-    /// Resumes the container, retrying until that succeeds. Fails if it had not stayed paused.
-    pub(crate) async fn resume(mut self) -> Result<(), String> {
+    async fn resume(mut self) -> Result<(), ResumedEarly> {
         let mut result = self.docker.thaw(&self.id).await;
         let was_running = matches!(result, Ok(false));
         while let Err(error) = result {
@@ -90,10 +106,7 @@ impl PausedContainer<'_> {
         if let Some(watchdog) = &mut self.watchdog {
             let _ = watchdog.write_all(b"resumed\n").await;
         }
-        if was_running {
-            return Err("the container was resumed or stopped while its volumes were being read".to_owned());
-        }
-        Ok(())
+        if was_running { Err(ResumedEarly) } else { Ok(()) }
     }
 }
 
@@ -104,22 +117,43 @@ impl Drop for PausedContainer<'_> {
 }
 
 impl Docker {
-    /// Pauses an app's container.
-    pub(crate) async fn freeze(&self, instance: InstanceId) -> Result<PausedContainer<'_>, Error> {
-        let unknown = || Error::Refused { status: 404, message: "its container does not exist".to_owned() };
-        let name = self.container_name(instance, "").await.ok_or_else(unknown)?;
-        let id = self.id_and_paused(&name).await?.0;
+    /// Pauses the containers of those apps' instances that still run. After an error, none is paused.
+    pub(crate) async fn freeze(&self, instances: &BTreeSet<InstanceId>) -> Result<PausedContainers<'_>, Error> {
+        // Two volumes can have a writer in common. Taking all locks first, and in order, means that their snapshots
+        // neither deadlock nor keep a container paused while they wait for each other.
+        let mut requests = Vec::new();
+        for instance in instances {
+            requests.push(self.freeze_one(*instance, self.inner.paused.lock_of(*instance).write_owned().await));
+        }
+        let (mut paused, mut failure) = (PausedContainers(Vec::new()), None);
+        for result in join_all(requests).await {
+            match result {
+                Ok(container) => paused.0.extend(container),
+                Err(error) => failure = Some(error),
+            }
+        }
+        let Some(error) = failure else { return Ok(paused) };
+        let _ = paused.resume().await;
+        Err(error)
+    }
+
+    async fn freeze_one(
+        &self,
+        instance: InstanceId,
+        lock: OwnedRwLockWriteGuard<()>,
+    ) -> Result<Option<PausedContainer<'_>>, Error> {
+        let Some((id, _)) = self.main_pid(instance, "").await? else { return Ok(None) };
         // From here on, the results of checks do not count.
         self.inner.paused.begin(instance);
-        let lock = self.inner.paused.lock_of(instance).write_owned().await;
         let paused = PausedContainer { docker: self, instance, watchdog: self.start_watchdog(&id), id, _lock: lock };
         let pause = self.call("pause", WRITE_DEADLINE, |client| client.pause_container(&paused.id));
         if let Err(error) = unblocking(&paused.id, pause).await {
             // The daemon may have paused it despite the error.
             let _ = paused.resume().await;
-            return Err(error);
+            // A job may have finished just now.
+            return if self.main_pid(instance, "").await?.is_some() { Err(error) } else { Ok(None) };
         }
-        Ok(paused)
+        Ok(Some(paused))
     }
 
     /// Returns whether an instance was paused at any time since `begun`, which invalidates a check result.
@@ -186,18 +220,18 @@ impl Docker {
     async fn thaw(&self, id: &str) -> Result<bool, Error> {
         match unblocking(id, self.call("unpause", WRITE_DEADLINE, |client| client.unpause_container(id))).await {
             // Docker uses one status for a container that is running and for a failure of the runtime.
-            Err(refusal @ Error::Refused { .. }) => match self.id_and_paused(id).await {
-                Ok((_, false)) | Err(Error::Refused { status: 404, .. }) => Ok(false),
+            Err(refusal @ Error::Refused { .. }) => match self.is_paused(id).await {
+                Ok(false) | Err(Error::Refused { status: 404, .. }) => Ok(false),
                 _ => Err(refusal),
             },
             result => result.map(|()| true),
         }
     }
 
-    async fn id_and_paused(&self, name: &str) -> Result<(String, bool), Error> {
+    async fn is_paused(&self, id: &str) -> Result<bool, Error> {
         let options = None::<InspectContainerOptions>;
-        let seen = self.call("inspect", READ_DEADLINE, |client| client.inspect_container(name, options)).await?;
-        Ok((seen.id.unwrap_or_else(|| name.to_owned()), seen.state.and_then(|state| state.paused) == Some(true)))
+        let seen = self.call("inspect", READ_DEADLINE, |client| client.inspect_container(id, options)).await?;
+        Ok(seen.state.and_then(|state| state.paused) == Some(true))
     }
 
     fn start_watchdog(&self, id: &str) -> Option<ChildStdin> {

@@ -14,7 +14,7 @@ use bollard::query_parameters::{
     InspectContainerOptions, KillContainerOptions, ListContainersOptions, RemoveContainerOptions, StopContainerOptions,
 };
 use model::InstanceId;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -151,9 +151,29 @@ impl Docker {
 
     /// Returns the instances whose containers, running or not, mount a reservation's volumes.
     pub(crate) async fn with_reservation(&self, reservation: InstanceId) -> Result<Vec<String>, Error> {
+        let found = self.mounting(reservation).await?;
+        Ok(found.into_iter().filter_map(|container| container.labels?.remove(LABEL_INSTANCE)).collect())
+    }
+
+    /// Returns the running instances, of any app, that can write to a reservation's volumes.
+    pub(crate) async fn volume_writers(&self, reservation: InstanceId) -> Result<BTreeSet<InstanceId>, Error> {
+        let mut writers = BTreeSet::new();
+        for container in self.mounting(reservation).await? {
+            let label = container.labels.as_ref().and_then(|labels| labels.get(LABEL_INSTANCE));
+            if let Some(instance) = label.and_then(|label| label.parse().ok())
+                && !only_reads(&container, reservation)
+                && self.main_pid(instance, "").await?.is_some()
+            {
+                writers.insert(instance);
+            }
+        }
+        Ok(writers)
+    }
+
+    async fn mounting(&self, reservation: InstanceId) -> Result<Vec<ContainerSummary>, Error> {
         let mut found = self.labelled(LABEL_RESERVATION, reservation).await?;
         found.extend(self.labelled(&super::spec::shared_label(reservation), reservation).await?);
-        Ok(found.into_iter().filter_map(|it| it.labels?.remove(LABEL_INSTANCE)).collect())
+        Ok(found)
     }
 
     /// Stops an instance: each container gets its stop signal, then `SIGKILL` after the grace period. A pod's network
@@ -239,6 +259,13 @@ impl Docker {
             Err(error) => Err(error),
         }
     }
+}
+
+/// Returns whether a container is known to mount a reservation's volumes read-only.
+fn only_reads(container: &ContainerSummary, reservation: InstanceId) -> bool {
+    let (mounts, id) = (container.mounts.iter().flatten(), reservation.to_string());
+    let mut mounts = mounts.filter(|mount| mount.source.as_ref().is_some_and(|path| path.contains(&id))).peekable();
+    mounts.peek().is_some() && mounts.all(|mount| mount.rw == Some(false))
 }
 
 /// Kills the processes of a container that Docker considers never started. A daemon that dies during a start forgets

@@ -68,6 +68,11 @@ pub enum DataQuery {
     ListNamed(Vec<PathId>),
     /// List the recovery windows of these names. An older agent lists them all.
     ListNamedWindows(Vec<PathId>),
+    /// Stop taking or verifying the snapshot with this name and time. The agent responds once it has stopped, and keeps
+    /// a snapshot that was already complete. Agents before revision 4 close the connection.
+    Cancel(SnapshotName),
+    /// Remove the manual snapshots that this stored one replaces. Agents before revision 4 close the connection.
+    Evict(Box<TakeSnapshotRequest>),
 }
 
 impl DataQuery {

@@ -11,12 +11,13 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _, PermissionsExt as _, lch
 use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Instant;
 use tar::EntryType;
+use tokio_util::sync::CancellationToken;
 
 fn packed(dir: &Path) -> Vec<u8> {
     let file = tempfile::NamedTempFile::new().unwrap();
-    compress::finish(pack::pack(dir, compress::create(file.path()).unwrap(), None).unwrap().0).unwrap();
+    compress::finish(pack::pack(dir, compress::create(file.path()).unwrap(), CancellationToken::new()).unwrap().0)
+        .unwrap();
     fs::read(file.path()).unwrap()
 }
 
@@ -169,9 +170,11 @@ fn an_unpack_error_names_the_file_and_the_cause() {
 }
 
 #[test]
-fn packing_stops_at_the_deadline() {
+fn packing_stops_when_it_is_cancelled() {
     let from = tempfile::tempdir().unwrap();
     fs::write(from.path().join("file"), "").unwrap();
-    let error = pack::pack(from.path(), io::sink(), Some(Instant::now())).unwrap_err();
-    assert_eq!(error.kind(), io::ErrorKind::TimedOut);
+    let cancelled = CancellationToken::new();
+    cancelled.cancel();
+    let error = pack::pack(from.path(), io::sink(), cancelled).unwrap_err();
+    assert!(error.to_string().ends_with("cancelled"), "{error}");
 }

@@ -1,6 +1,7 @@
 //! Incremental snapshots, with the real restic.
 
 use super::stores::{Minio, directory, keep_in, snapshot};
+use super::volumes::{overwrite, volumes};
 use crate::blocking_pool::BlockingPool;
 use crate::config::SnapshotKeys;
 use crate::data::Data;
@@ -8,6 +9,7 @@ use crate::data::changes::{Survey, renew_change_time, survey};
 use crate::data::fake_bucket::FakeBucket;
 use crate::data::incremental::{Backup, Method, obstacle};
 use crate::data::restic::{Error, Supervision, Version, location, shows_damage};
+use crate::data::snapshot_error::SnapshotError;
 use crate::data::snapshots::Selection;
 use crate::dirs::Dirs;
 use model::protocol::{DataResponse, DataState, StoreLayout};
@@ -64,7 +66,12 @@ impl Node {
     }
 
     async fn begin(&self) -> Box<Backup> {
-        match self.data.begin_backup(VOLUME, &[snapshot(0, 0).name], self.dir.path().join("volumes")).await.unwrap() {
+        match self
+            .data
+            .begin_backup(VOLUME, &[snapshot(0, 0).name], volumes(&self.dir.path().join("volumes")))
+            .await
+            .unwrap()
+        {
             Method::Incremental(backup) => backup,
             Method::Archive(reason) => panic!("{reason}"),
         }
@@ -289,7 +296,33 @@ async fn an_upload_fails_if_a_prune_has_deleted_data_that_it_needs() {
     let pass = backup.store_paused(&staging).await.unwrap();
     node.remove(&first).await;
     let uploaded = backup.upload(&staging, pass).await;
-    assert!(matches!(uploaded, Err(Error::Damaged(_))), "{uploaded:?}");
+    assert!(matches!(uploaded, Err(SnapshotError::Restic(Error::Damaged(_)))), "{uploaded:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pass_during_which_a_file_is_overwritten_never_becomes_the_snapshot() {
+    if !has_restic().await {
+        return;
+    }
+    let bucket = FakeBucket::start();
+    let node = Node::new(&bucket.config(), keys(&["a"]));
+    let file = node.file("rows");
+    fs::write(&file, "old").unwrap();
+    let (mut backup, mut stored) = (node.begin().await, snapshot(1, 0));
+    bucket.on_request(move |request| {
+        if request.method == "PUT" && request.key.contains("/snapshots/") {
+            overwrite(&file).unwrap();
+        }
+        None
+    });
+    let first_pass = backup.store_stopped().await;
+    assert!(matches!(first_pass, Err(SnapshotError::Changed)), "{first_pass:?}");
+    assert_eq!(node.states().await, []);
+
+    bucket.on_request(|_| None);
+    let last_pass = backup.store_stopped().await;
+    backup.finish(last_pass, &mut stored).await.unwrap();
+    assert_eq!(fs::read_to_string(node.restore(&stored).await.unwrap().join("rows")).unwrap(), "new");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -53,9 +53,7 @@ async fn keep(store: &Store, snapshot: &DataSnapshot, bytes: &[u8]) {
 }
 
 pub(super) async fn keep_in(store: &Store, snapshot: &DataSnapshot, bytes: &[u8], layout: StoreLayout) {
-    let file = tempfile::NamedTempFile::new().unwrap();
-    fs::write(&file, bytes).unwrap();
-    store.save(snapshot, file.path(), layout).await.unwrap();
+    store.save(snapshot, bytes, layout).await.unwrap();
 }
 
 async fn read(store: &Store, snapshot: &DataSnapshot) -> Vec<u8> {

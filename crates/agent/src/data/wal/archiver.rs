@@ -13,6 +13,7 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
+use tokio_util::sync::CancellationToken;
 
 /// The interval between seals, and so the most commits that the loss of all volumes costs.
 const INTERVAL: Duration = Duration::from_mins(1);
@@ -405,7 +406,9 @@ async fn take_base_backup(data: &Data, server: &Server, archive: &Archive) -> Re
     let instance = server.instance;
     let staged = Staged(data.on_disk(move |dirs| dirs.snapshot_staging_path(instance)).await?.with_extension("base"));
     let before = server.status().await?.ok_or("the server has stopped")?;
-    let (_, bytes) = data.dump(&server.docker, instance, &server::call("base_backup"), staged.0.clone()).await?;
+    let line = server::call("base_backup");
+    let dumped = data.dump(&server.docker, instance, &line, staged.0.clone(), &CancellationToken::new()).await;
+    let (_, bytes) = dumped.map_err(|error| error.to_string())?;
     let after = server.status().await?.ok_or("the server has stopped")?;
     let is_same = after.archive == archive.id && after.timeline == before.timeline;
     let (first, last) = before.segment().zip(after.segment()).filter(|_| is_same).ok_or("the primary has changed")?;
