@@ -17,6 +17,7 @@ mod image_pulls;
 pub(crate) mod job_runs;
 mod locks;
 pub(crate) mod membership;
+mod mutes;
 mod policy_enforcement;
 mod report;
 mod routes;
@@ -229,6 +230,8 @@ impl<'a> Applier<'a> {
             Command::Move { instances } => self.mark_to_move(&instances),
             Command::RemoveNode { node } => self.remove_node(&node),
             Command::RegisterGateway { agent, info } => self.register_gateway(agent, info),
+            Command::Mute { problem, until, reason } => self.mute(problem, until, reason),
+            Command::Unmute { problem } => self.unmute(&problem),
             Command::ApproveEdge { agent, approved } => self.approve_edge(agent, approved),
             Command::RemoveGateway { node } => self.remove_gateway(&node),
             Command::ReportUnassigned { node, unassigned } => self.update_orphans(&node, &unassigned),

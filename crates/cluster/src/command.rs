@@ -459,6 +459,10 @@ pub enum Command {
         /// Whether it is approved from now on.
         approved: bool,
     },
+    /// Mutes a problem, or replaces its mute.
+    Mute { problem: model::MutedProblem, until: Timestamp, reason: String },
+    /// Ends a mute early.
+    Unmute { problem: model::MutedProblem },
     /// Removes a node's gateway, so that its instances are reached by host port.
     RemoveGateway { node: NodeId },
     /// Reports the full list of unassigned containers on a node.
@@ -561,6 +565,8 @@ impl Command {
             | Self::RemoveNode { .. }
             | Self::RemoveGateway { .. }
             | Self::ApproveEdge { .. }
+            | Self::Mute { .. }
+            | Self::Unmute { .. }
             | Self::RemoveMember { .. }
             | Self::RemoveOrphans { .. }
             | Self::AdoptOrphans { .. } => true,

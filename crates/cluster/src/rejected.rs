@@ -228,6 +228,9 @@ pub enum Rejected {
     /// A non-expiring, cluster-wide admin token must always exist.
     #[error("a non-expiring admin token for '/' must always exist: create one first")]
     NoRootAdmin,
+    /// The mute limit is reached.
+    #[error("the limit of {} mutes is reached: end one with `ekiden problem unmute`", model::MUTES_MAX)]
+    TooManyMutes,
     /// The token limit is reached.
     #[error("the limit of {TOKENS_MAX} tokens is reached: revoke one with `ekiden token revoke`")]
     TooManyTokens,

@@ -162,6 +162,9 @@ pub struct State {
     /// The routes' certificates, with the ACME accounts and orders.
     #[serde(default, skip_serializing_if = "model::is_default")]
     pub(crate) certificates: model::gateway::Certificates,
+    /// The mutes by problem key. An expired one stays until the next change of a mute.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub(crate) mutes: OrdMap<String, model::Mute>,
     /// What the cluster and its apps have cost.
     #[serde(default, skip_serializing_if = "model::is_default")]
     pub(crate) costs: model::CostHistory,
@@ -222,6 +225,7 @@ impl PartialEq for State {
             && self.route_holders == other.route_holders
             && self.certificates == other.certificates
             && self.images == other.images
+            && self.mutes == other.mutes
             && self.costs == other.costs
             && self.node_defaults == other.node_defaults
             && (&self.restore, &self.changed_secrets) == (&other.restore, &other.changed_secrets)
@@ -567,6 +571,11 @@ impl State {
     pub fn locks_over(&self, path: &PathId) -> impl Iterator<Item = &Arc<Lock>> {
         let around = (!self.locks.is_empty()).then(|| std::iter::once(path.clone()).chain(path.ancestors()));
         around.into_iter().flatten().flat_map(|it| self.lookups.locks_at(&it)).filter_map(|it| self.lock(it))
+    }
+
+    /// Returns the mutes that have not expired. A scoped state has none.
+    pub fn mutes(&self, now: Timestamp) -> impl Iterator<Item = &model::Mute> {
+        self.mutes.values().filter(move |mute| now < mute.until)
     }
 
     /// Returns the pin of an app or pod.

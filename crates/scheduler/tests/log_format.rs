@@ -401,6 +401,8 @@ fn commands() -> Vec<(&'static str, Command)> {
         },
         Command::RemoveNode { node: node_id.clone() },
         Command::RegisterGateway { agent: 7, info: gateway() },
+        Command::Mute { problem: muted_problem(), until: Timestamp(9), reason: "repair".to_owned() },
+        Command::Unmute { problem: muted_problem() },
         Command::ApproveEdge { agent: 7, approved: true },
         node_defaults(),
         Command::RemoveGateway { node: node_id.clone() },
@@ -781,6 +783,8 @@ fn name(command: &Command) -> &'static str {
         Command::Autoscale { .. } => "autoscale",
         Command::ChangeSleep { .. } => "change_sleep",
         Command::RegisterGateway { .. } => "register_gateway",
+        Command::Mute { .. } => "mute",
+        Command::Unmute { .. } => "unmute",
         Command::ApproveEdge { .. } => "approve_edge",
         Command::SetNodeDefaults { .. } => "set_node_defaults",
         Command::RemoveGateway { .. } => "remove_gateway",
@@ -794,6 +798,10 @@ fn name(command: &Command) -> &'static str {
         Command::ReportPull { .. } => "report_pull",
         Command::Execute { .. } => "execute",
     }
+}
+
+fn muted_problem() -> cluster::MutedProblem {
+    cluster::MutedProblem { code: "node-lost".to_owned(), subject: "n1".to_owned() }
 }
 
 fn hex(bytes: &[u8]) -> String {

@@ -199,6 +199,8 @@ codes! {
     NoCanary = "E0280",
     /// No gateway could judge a canary.
     CanaryWithoutGateway = "E0281",
+    /// The mute limit is reached.
+    TooManyMutes = "E0285",
     /// Deployments in progress have locked the app.
     Locked = "E0301",
     /// Another user holds a lock.

@@ -306,6 +306,7 @@ fn rejection(rejected: &Rejected) -> (StatusCode, ErrorBody) {
         Rejected::TooManyDeployments { .. }
         | Rejected::TooManyLocks { .. }
         | Rejected::TooManyTokens
+        | Rejected::TooManyMutes
         | Rejected::TooManyLogins
         | Rejected::TooManySecrets
         | Rejected::TooManyRunPolicies

@@ -217,6 +217,7 @@ fn rejection_code(rejected: &Rejected) -> Code {
         Rejected::Locked { .. } => Code::Locked,
         Rejected::LockConflict(it) if it.lock.pinned.is_some() => Code::Pinned,
         Rejected::LockConflict(_) => Code::LockConflict,
+        Rejected::TooManyMutes => Code::TooManyMutes,
         Rejected::TooManyLocks { .. } => Code::TooManyLocks,
         Rejected::NoServicePort => Code::NoServicePort,
         Rejected::NameTaken { .. } => Code::NameTaken,

@@ -99,6 +99,7 @@ impl State {
                 .map(|(name, image)| (name.clone(), Arc::clone(image)))
                 .collect(),
             costs: model::CostHistory::default(),
+            mutes: OrdMap::new(),
             applied_records: self
                 .applied_records
                 .iter()
@@ -221,6 +222,7 @@ impl State {
             Command::Lock { path, .. } | Command::EndEnvironment { path } | Command::RemoveSecret { path } => {
                 vec![path.clone()]
             }
+            Command::Mute { problem, .. } | Command::Unmute { problem } => vec![problem.path()],
             Command::Unlock { lock, .. } => self.lock(*lock).map(|it| it.path.clone()).into_iter().collect(),
             Command::AddToken { options } => {
                 let replaced = self.tokens().filter(|it| it.name == options.name).map(|it| it.scope.clone());
@@ -388,6 +390,7 @@ impl Command {
         match self {
             Self::Apply { request } if request.written_policies().next().is_some() => Role::Admin,
             Self::LogOut { .. } => Role::Viewer,
+            Self::Mute { problem, .. } | Self::Unmute { problem } if problem.path().is_root() => Role::Operator,
             Self::PutApps { .. }
             | Self::ScaleApps { .. }
             | Self::RestartApp { .. }
@@ -411,6 +414,8 @@ impl Command {
             | Self::ChangeVolumes { .. }
             | Self::ResetBackoff { .. }
             | Self::SetMaintenance { .. }
+            | Self::Mute { .. }
+            | Self::Unmute { .. }
             | Self::Lock { .. }
             | Self::Pin { .. }
             | Self::Unlock { .. }

@@ -227,6 +227,9 @@ pub const TAKEOVERS: Capability = Capability(12);
 /// An app can mount the persistent volume of another.
 const SHARED_VOLUMES: Capability = Capability(12);
 
+/// Adds the mutes of problems.
+const MUTES: u32 = 13;
+
 /// Adds canaries.
 pub(crate) const CANARIES: Capability = Capability(12);
 
@@ -262,6 +265,7 @@ impl Command {
             Self::PutEnvironment { options, .. } if options.allows_base_migration.is_some() => PREVIEW_JOBS,
             Self::SetMaintenance { .. } => ROUTE_OPTIONS,
             Self::SetNodeDefaults { .. } => NODE_DEFAULTS,
+            Self::Mute { .. } | Self::Unmute { .. } => MUTES,
             Self::Autoscale { .. } => AUTOSCALING,
             Self::ChangeSleep { .. } => SLEEP,
             Self::SetBreakerNodes { .. } => BREAKER_STATE,

@@ -10,7 +10,7 @@ pub fn running_instance(state: &State, volume: InstanceId) -> Option<&Instance> 
 }
 
 /// Returns whether a replica has a healthy instance on a node that is not lost.
-pub(crate) fn is_up(state: &State, app: &App, volume: InstanceId) -> bool {
+pub fn is_up(state: &State, app: &App, volume: InstanceId) -> bool {
     running_instance(state, volume)
         .is_some_and(|instance| app.is_instance_healthy(instance) && !state.is_unreachable(instance))
 }
