@@ -7,6 +7,7 @@
 //! | [`render`] | Conversion of stored definitions to JSON |
 //! | [`settings`] | Ekiden's settings as the labels of a definition |
 //! | [`limits`], [`schemas`], [`codes`] | Size limits, JSON schemas and error codes |
+//! | [`problem_kinds`] | The kinds of problem that a cluster can have, with their runbooks |
 //! | [`definition`], [`diff`] | Offline validation and comparison of definitions |
 //! | [`time`], [`shell`], [`user`] | Timestamps and durations, shell command lines and user names |
 //! | [`work`] | Work counters for complexity tests |
@@ -17,6 +18,7 @@ pub mod diff;
 pub mod json;
 pub mod limits;
 pub mod parse;
+pub mod problem_kinds;
 pub mod render;
 pub mod schemas;
 pub mod settings;

@@ -5,6 +5,7 @@ mod autoscale;
 mod breaker;
 mod canary;
 mod certificate;
+mod cluster_problem;
 mod consolidation;
 mod conversion;
 pub mod cost;
@@ -49,6 +50,9 @@ pub use autoscale::{AutoscaleDecision, AutoscaleReading, Autoscaling};
 pub use breaker::{Breaker, BreakerForceResponse};
 pub use canary::{Canary, CanaryFigures, CanarySettings, CanaryVerdict};
 pub use certificate::{Certificate, CertificateFailure, CertificateList, RenewalRequest};
+pub use cluster_problem::{
+    ClusterProblem, FixRequest, MuteRequest, NotChecked, ProblemFix, ProblemList, ProblemMute, ProblemSubject, Severity,
+};
 pub use consolidation::{Consolidation, ConsolidationBlocker, FreedNode, KeptNode};
 pub use conversion::{
     AppFileRequest, CommandRequest, ComposeRequest, Expansion, FileDiagnostic, GeneratedAppFile, PromotionRequest,
