@@ -12,6 +12,7 @@
 //! | [`image_copies`] | The leader | Keeps each uploaded image on two nodes, and deletes unused ones |
 //! | [`replication`] | The leader | Watches replicated services, and fails them over |
 //! | [`node_loss`] | The leader | Restores apps whose node stays lost, if they ask for it |
+//! | [`problem_list`] | The leader | Collects observations, and computes the list of problems |
 //! | [`stale_registrations`] | The leader | Removes the Consul registrations of lost nodes |
 //! | [`annotations`] | Every server; only the leader posts | Posts finished deployments to Grafana |
 //! | [`archive`] | Every server | Appends finished deployments to its disk |
@@ -33,6 +34,7 @@ pub mod idleness;
 pub mod image_copies;
 pub mod journal;
 pub mod node_loss;
+pub mod problem_list;
 pub mod replication;
 pub mod runner;
 pub mod stale_registrations;
@@ -52,6 +54,7 @@ use data_backups::{DataBackupTask, DataBackups};
 use idleness::IdlenessTask;
 use image_copies::{ImageCopyTask, ImageSweepTask};
 use node_loss::NodeLossTask;
+use problem_list::{ProblemTask, Problems};
 use replication::{Monitors, ReplicationTask};
 use runner::Runner;
 use stale_registrations::RegistrationCleaner;
@@ -69,6 +72,7 @@ pub struct TaskResults {
     pub moves: MoveActivities,
     pub volume_usages: VolumeUsages,
     pub monitors: Monitors,
+    pub problems: Problems,
     /// This server's scheduled backups. If `None`, snapshots are only taken on request.
     pub cluster_backups: Option<Backups>,
 }
@@ -95,6 +99,7 @@ pub fn start(control: impl ControlPlane, config: Config, results: &TaskResults) 
     runner.spawn(VolumeMoveTask::new(handle(), results.moves.clone()));
     runner.spawn(VolumeUsageTask::new(handle(), results.volume_usages.clone()));
     runner.spawn(ReplicationTask::new(handle(), results.monitors.clone()));
+    runner.spawn(ProblemTask::new(handle(), results.clone()));
     runner.spawn(NodeLossTask::new(handle()));
     runner.spawn(ImageCopyTask::new(handle()));
     runner.spawn(ImageSweepTask::new(handle()));

@@ -6,13 +6,14 @@ use cluster::{NodeId, Reservation};
 use control::{ControlPlane, Freshness};
 use futures::{StreamExt as _, stream};
 use model::protocol::VolumeUsage;
+use problems::Observed;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// The latest measurements of the nodes that responded. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub struct VolumeUsages(Arc<Mutex<BTreeMap<NodeId, VolumeUsage>>>);
+pub struct VolumeUsages(Arc<Mutex<BTreeMap<NodeId, Observed<VolumeUsage>>>>);
 
 /// The file system that holds a node's volumes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,16 +24,20 @@ pub struct Disk {
 
 impl VolumeUsages {
     pub fn used_bytes(&self, volume: &Reservation) -> Option<u64> {
-        self.lock().get(&volume.node)?.used_bytes.get(&volume.id).copied()
+        self.lock().get(&volume.node)?.value.used_bytes.get(&volume.id).copied()
     }
 
     pub fn disk(&self, node: &NodeId) -> Option<Disk> {
         let all = self.lock();
-        let usage = all.get(node).filter(|usage| usage.disk_bytes > 0)?;
+        let usage = all.get(node).map(|observed| &observed.value).filter(|usage| usage.disk_bytes > 0)?;
         Some(Disk { bytes: usage.disk_bytes, free_bytes: usage.disk_free_bytes })
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, VolumeUsage>> {
+    pub(crate) fn observed(&self) -> BTreeMap<NodeId, Observed<VolumeUsage>> {
+        self.lock().clone()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, Observed<VolumeUsage>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -60,9 +65,12 @@ impl Task for VolumeUsageTask {
         });
         drop(state);
         let control = &self.control;
-        let query = |node: NodeId| async move { Some((control.volume_usage(&node).await.ok()?, node)) };
+        let query = |node: NodeId| async move {
+            let usage = control.volume_usage(&node).await.ok()?;
+            Some((node, Observed::new(control.moment(), usage)))
+        };
         let responses: Vec<_> = stream::iter(nodes).map(query).buffer_unordered(QUERY_CONCURRENCY).collect().await;
-        *self.usages.lock() = responses.into_iter().flatten().map(|(usage, node)| (node, usage)).collect();
+        *self.usages.lock() = responses.into_iter().flatten().collect();
     }
 
     fn reset(&mut self) {

@@ -14,7 +14,7 @@ use serde_json::Value;
 
 /// Each crate and its exact workspace dependencies. `tests` is not listed because it may use any crate, and `demo-app`
 /// is deployed rather than linked.
-const EDGES: [(&str, &[&str]); 26] = [
+const EDGES: [(&str, &[&str]); 27] = [
     ("acme", &["http-client", "link", "model"]),
     (
         "agent",
@@ -23,10 +23,25 @@ const EDGES: [(&str, &[&str]); 26] = [
     ("agent-core", &["model"]),
     (
         "api",
-        &["appfile", "background", "cluster", "control", "http-client", "link", "model", "render", "test-skip", "wire"],
+        &[
+            "appfile",
+            "background",
+            "cluster",
+            "control",
+            "http-client",
+            "link",
+            "model",
+            "problems",
+            "render",
+            "test-skip",
+            "wire",
+        ],
     ),
     ("appfile", &["model", "test-skip", "wire"]),
-    ("background", &["cluster", "consul-agent", "control", "http-client", "link", "model", "render", "store", "wire"]),
+    (
+        "background",
+        &["cluster", "consul-agent", "control", "http-client", "link", "model", "problems", "render", "store", "wire"],
+    ),
     ("cluster", &["agent-core", "model"]),
     ("consul-agent", &[]),
     ("consulrs_derive", &[]),
@@ -61,6 +76,7 @@ const EDGES: [(&str, &[&str]); 26] = [
     ("link", &["model"]),
     ("model", &[]),
     ("perf", &[]),
+    ("problems", &["cluster", "control", "model", "render", "wire"]),
     ("render", &["cluster", "control", "model", "wire"]),
     ("scheduler", &["acme", "agent-core", "cluster", "control", "identity", "link", "model", "wire"]),
     ("snapshot-file", &["model"]),
