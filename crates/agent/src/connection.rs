@@ -3,6 +3,7 @@
 
 use crate::driver::{Event, Liveness};
 use crate::known_servers::ClusterInfo;
+use crate::outcomes::{Reporter, Results};
 use crate::query_handler::QueryHandler;
 use crate::state::random_id;
 use agent_core::{
@@ -81,6 +82,8 @@ pub(crate) struct Connector {
     pub(crate) events: mpsc::UnboundedSender<Event>,
     /// The event loop's liveness signal.
     pub(crate) liveness: watch::Receiver<Liveness>,
+    /// The results of the probes, which heartbeats carry.
+    pub(crate) results: Results,
     /// Serves queries from servers.
     pub(crate) query_handler: QueryHandler,
 }
@@ -152,7 +155,15 @@ impl Connector {
             return (Disconnect::Closed, false);
         }
         let given_up = CancellationToken::new();
-        let writing = write(sender, letters, given_up.clone(), pace, reported, self.liveness.clone());
+        let writing = write(
+            sender,
+            letters,
+            given_up.clone(),
+            pace,
+            reported,
+            self.liveness.clone(),
+            Reporter::new(&self.results),
+        );
         let mut writing = AbortOnDropHandle::new(tokio::spawn(writing));
         let way = OptionFuture::from(call.relay_for.clone().map(|it| self.wait_until_reachable(it, pace)));
         let ended = tokio::select! {
@@ -327,6 +338,7 @@ async fn write(
     pace: HeartbeatTiming,
     reported: bool,
     pulse: watch::Receiver<Liveness>,
+    mut outcomes: Reporter,
 ) -> Disconnect {
     let mut alive = interval(Duration::from_millis(pace.alive_every_ms));
     // The agent's own last degraded reasons, and whether a stall report has replaced them.
@@ -350,7 +362,12 @@ async fn write(
                 let still = at.elapsed();
                 if (still > STALL_THRESHOLD) == stands_still {
                     // A server that sent no timings is an older version.
-                    if reported { FromAgent::Heartbeat { generation, time: Some(SystemTime::now().into()) } } else { FromAgent::Alive }
+                    if reported {
+                        let time = Some(SystemTime::now().into());
+                        FromAgent::Heartbeat { generation, time, outcomes: outcomes.take() }
+                    } else {
+                        FromAgent::Alive
+                    }
                 } else {
                     stands_still = !stands_still;
                     let reason = stands_still.then(|| {

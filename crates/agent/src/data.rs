@@ -27,6 +27,7 @@ mod staging;
 mod store_access;
 mod store_check;
 mod store_plan;
+mod store_probe;
 mod stores;
 mod take;
 #[cfg(test)]

@@ -82,6 +82,11 @@ impl Dirs {
         Self { root: root.canonicalize().unwrap_or_else(|_| root.to_owned()) }
     }
 
+    /// Returns the directory of all persistent volumes, which may not exist yet.
+    pub(crate) fn volumes_dir(&self) -> PathBuf {
+        self.root.join(VOLUMES)
+    }
+
     /// Returns the path of a persistent volume.
     pub(crate) fn volume(&self, reservation: InstanceId, container_path: &str) -> PathBuf {
         self.root.join(VOLUMES).join(reservation.to_string()).join(dir_name(container_path))

@@ -11,6 +11,7 @@ use crate::dirs::Dirs;
 use crate::docker::{Docker, Error as DockerError, StartListener, redactor_for};
 use crate::gateway::Publisher;
 use crate::metrics::Metrics;
+use crate::outcomes::databases::{self, Databases};
 use crate::probe::Prober;
 use crate::state::{Error as StateError, StateWriter};
 use crate::stats::{Meter, Running};
@@ -118,6 +119,8 @@ pub(crate) struct Driver {
     pub(crate) liveness: watch::Sender<Liveness>,
     /// The running instances, for the resource meter.
     pub(crate) running: watch::Sender<Running>,
+    /// The backing services, for their probe.
+    pub(crate) databases: watch::Sender<Databases>,
     pub(crate) meter: Meter,
     /// The pool for short disk operations.
     pub(crate) disk_pool: BlockingPool,
@@ -212,6 +215,9 @@ impl Driver {
     }
 
     fn publish_running(&self) {
+        self.databases.send_modify(|probed| {
+            *probed = databases::select(probed, self.agent.running_specs(), self.gateway.state.borrow().instances());
+        });
         let running: Running = self.agent.running().collect();
         self.running.send_if_modified(|it| {
             let has_changed = *it != running;

@@ -42,6 +42,12 @@ pub(crate) struct LocalState {
     drains: BTreeMap<InstanceId, u64>,
 }
 
+impl LocalState {
+    pub(crate) fn instances(&self) -> &[LocalInstance] {
+        self.instances.as_deref().unwrap_or_default()
+    }
+}
+
 /// The event loop's end of the client.
 pub(crate) struct Publisher {
     pub(crate) access: GatewayAccess,

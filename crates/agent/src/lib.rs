@@ -15,6 +15,7 @@
 //! | `probe`, `http_get`, `processes` | Health and readiness checks, and their HTTP client and host processes |
 //! | [`consul`], `gateway` | Service registration, and the connection to the node's gateway |
 //! | `dirs`, `data`, `fetch` | Sandboxes and volumes, data snapshots, and fetched files |
+//! | `outcomes` | Probes of the volumes' disks and the databases, for the list of problems |
 //! | `programs` | The versions of rsync and restic |
 //! | `logs`, `capture`, `diagnostics` | Container logs, exact job output and failure diagnostics |
 //! | `stats`, `metrics` | Resource usage and Prometheus metrics |
@@ -43,6 +44,7 @@ pub mod inventory;
 mod known_servers;
 mod logs;
 mod metrics;
+mod outcomes;
 mod probe;
 mod processes;
 mod programs;
@@ -252,6 +254,13 @@ pub async fn run(
     tasks.spawn(known_servers::persist_changes(config.data_dir.clone(), watched_known));
     let storage = Storage { copier: VolumeCopier::new(dirs.clone()), meter: VolumeMeter::default(), uploads };
     tasks.spawn(storage.meter.clone().run(dirs.clone()));
+    let (results, databases) = (outcomes::Results::default(), watch::Sender::default());
+    tasks.spawn(outcomes::disks::probe_forever(dirs.clone(), results.clone()));
+    tasks.spawn(data.clone().probe_store_forever(results.clone()));
+    // Services have no host ports, so only their containers' own addresses lead to them.
+    if access.is_direct {
+        tasks.spawn(outcomes::databases::probe_forever(databases.subscribe(), docker.clone(), results.clone()));
+    }
     let line = Connector {
         identity: identity.clone(),
         servers: config.servers.clone(),
@@ -260,6 +269,7 @@ pub async fn run(
         cluster: watched_cluster,
         events: events.clone(),
         liveness: watched_pulse,
+        results,
         query_handler: QueryHandler::new(
             identity,
             store,
@@ -309,6 +319,7 @@ pub async fn run(
         probes: Driver::probe_semaphore(),
         liveness,
         running,
+        databases,
         meter,
         disk_pool,
         file_pool,

@@ -79,6 +79,7 @@ struct Inner {
     data: Vec<DataSnapshot>,
     held: Option<OpenBreaker>,
     gateways: control::GatewayActivity,
+    outcomes: model::outcomes::Outcomes,
     traffic_history: Option<control::TrafficHistory>,
     blobs: blobs::Disks,
 }
@@ -114,6 +115,7 @@ impl FakeControlPlane {
             subscribers: broadcast::channel(EVENT_BUFFER).0,
             failure: None,
             blobs: blobs::Disks::default(),
+            outcomes: model::outcomes::Outcomes::default(),
             panics: false,
             n_step_downs: 0,
             last: None,
@@ -246,6 +248,11 @@ impl FakeControlPlane {
     /// Sets the traffic history of every app.
     pub fn set_traffic_history(&self, history: control::TrafficHistory) {
         self.inner().traffic_history = Some(history);
+    }
+
+    /// Sets the results of the agents' and gateways' probes.
+    pub fn set_outcomes(&self, outcomes: model::outcomes::Outcomes) {
+        self.inner().outcomes = outcomes;
     }
 
     /// Sets what the gateways have reported.
@@ -600,6 +607,10 @@ impl ControlPlane for FakeControlPlane {
             Some((response, output))
         });
         Ok(ExecSession { input, output: stream::iter([FromExec::Started]).chain(responses).boxed() })
+    }
+
+    fn outcomes(&self) -> model::outcomes::Outcomes {
+        self.inner().outcomes.clone()
     }
 
     fn gateway_activity(&self) -> control::GatewayActivity {

@@ -138,11 +138,12 @@ fn may_use_replaced(state: &State, app: &App) -> bool {
 
 fn node(state: &State, node: &Node) -> NodeEntry {
     let (agent, address) = (node.description.agent, node.description.address.clone());
-    let peer_port = state.gateway(agent).map(|it| it.peer_port);
+    let gateway = state.gateway(agent);
     NodeEntry {
         agent,
         address,
-        peer_port,
+        peer_port: gateway.map(|info| info.peer_port),
+        public_ports: gateway.into_iter().flat_map(|info| [info.http_port, info.https_port]).flatten().collect(),
         revoked_before: state.revoked.revoked_before(agent),
         is_lost: node.is_lost(),
     }

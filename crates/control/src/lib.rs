@@ -126,6 +126,9 @@ pub trait ControlPlane: Send + Sync + 'static {
     /// Returns what the gateways have reported. Only the leader has it.
     fn gateway_activity(&self) -> GatewayActivity;
 
+    /// Returns the latest results of the agents' and gateways' probes. Only the leader receives them.
+    fn outcomes(&self) -> model::outcomes::Outcomes;
+
     /// Returns each app's traffic over its period in milliseconds. Only the leader receives the gateways' reports.
     fn traffic_samples(&self, state: &State, apps: Vec<(AppId, u64)>) -> Vec<(AppId, TrafficSample)>;
 

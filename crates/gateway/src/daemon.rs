@@ -3,7 +3,7 @@
 //! | Module | Purpose |
 //! |---|---|
 //! | `startup`, `data_dir`, `sockets`, `route_ports` | The data directory and the listening sockets |
-//! | `leader`, `assembler`, `traffic`, `usage` | The stream from the leader, and reports to it |
+//! | `leader`, `assembler`, `traffic`, `usage`, `outcomes` | The stream from the leader, and reports to it |
 //! | `agent`, `checks` | The agent's sockets |
 //! | `routing`, `saved` | The state, in effect and on disk |
 //! | `handover`, `predecessor`, `retirement` | Upgrades |
@@ -17,6 +17,7 @@ mod error;
 mod handover;
 mod leader;
 mod metrics;
+mod outcomes;
 mod predecessor;
 mod retirement;
 mod route_ports;
@@ -166,6 +167,8 @@ impl Gateway {
         tasks.spawn(agent::serve(agent_listener, from_agent, metrics.agent));
         let (from_leader, updates) = mpsc::channel(1);
         let (problems, (set_registered, registered)) = (watch::Sender::default(), watch::channel(false));
+        let (results, outcomes) = watch::channel(None);
+        tasks.spawn(outcomes::observe(routing.proxy.clone(), results));
         let follower = Follower {
             info,
             cluster: routing.state.cluster,
@@ -175,6 +178,7 @@ impl Gateway {
             usage: usage::UsageSource::new(routing.proxy.clone()),
             traffic: traffic.clone(),
             problems: problems.subscribe(),
+            outcomes,
             registered: set_registered,
             connected: metrics.leader,
         };

@@ -14,6 +14,7 @@
 //! | `call`, `headers` | what is sent to apps and other gateways |
 //! | `relay`, `websocket` | plain TCP and upgraded connections |
 //! | `canary` | comparing the versions of a canary release |
+//! | `outcomes`, `reachability` | finding calls that keep failing, and probing other gateways |
 //! | `stats`, `metrics`, `access_log`, `warning` | observability |
 //! | `fuzz` | fuzz targets for the parsers |
 
@@ -35,7 +36,9 @@ mod metrics;
 mod node;
 mod options;
 mod outbound;
+mod outcomes;
 mod passwords;
+mod reachability;
 mod relay;
 mod router;
 mod shared;
@@ -49,6 +52,7 @@ mod websocket;
 mod worker;
 
 pub use config::{AccessLog, AuthUrls, Limits, Listener, ProxyConfig};
+pub use reachability::Reachability;
 
 use access_log::Logger;
 use certificates::Certificates;
@@ -56,6 +60,7 @@ use identity::Identity;
 use inbound::accept::{Arrival, Workers};
 use metrics::Metrics;
 use model::gateway::{LocalInstance, Logouts, Table, TableUpdate, Traffic, Usage};
+use model::outcomes::{PortFailure, RequestFailure};
 use model::{AppId, InstanceId, NodeId};
 use passwords::Passwords;
 use shared::{Connections, Shared};
@@ -161,6 +166,29 @@ impl Proxy {
         let apps = view.targets().filter(|it| it.route.is_none()).map(|it| &it.app);
         let canaries = apps.filter_map(|it| it.weights.as_ref()?.counters.take(&it.id));
         view.targets().filter_map(|it| it.stats.take(&it.app.id, &it.name)).chain(canaries).collect()
+    }
+
+    /// Judges the calls of the `period` since the previous call. Returns the routes, service addresses and local
+    /// instances whose calls keep failing.
+    pub fn failing_requests(&self, period: Duration) -> Vec<RequestFailure> {
+        let judge = |tally: &outcomes::Tally, app: &AppId, route: &str, instance| {
+            let outcomes::Verdict { fault, percent, quiet_ms } = tally.sample(period.as_millis() as u64)?;
+            Some(RequestFailure { app: app.clone(), route: route.to_owned(), instance, fault, percent, quiet_ms })
+        };
+        let view = self.inner.shared.view.load_full();
+        let targets =
+            view.targets().filter_map(|target| judge(&target.stats.outcomes, &target.app.id, &target.name, None));
+        let mut failing: Vec<_> = targets.collect();
+        for (local, load) in self.builder().local_loads() {
+            failing.extend(judge(&load.outcomes, &local.app, "", Some(local.instance)));
+        }
+        failing
+    }
+
+    /// Probes the ports of a few gateways, and returns those that fail. `None` until this node has its credentials.
+    pub async fn probe_gateways(&self, reachability: &mut Reachability) -> Option<Vec<PortFailure>> {
+        let (own, nodes) = self.builder().nodes_to_probe(reachability)?;
+        Some(reachability.probe(&own, &nodes).await)
     }
 
     /// Returns the logouts that the leader must still pass on to the other edges.

@@ -573,6 +573,10 @@ impl ControlPlane for Control {
         self.open_session(node, &AgentQuery::Tunnel(query)).await
     }
 
+    fn outcomes(&self) -> model::outcomes::Outcomes {
+        self.hub().outcomes()
+    }
+
     fn gateway_activity(&self) -> GatewayActivity {
         self.publisher().activity()
     }

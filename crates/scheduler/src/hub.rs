@@ -6,6 +6,7 @@
 use crate::blobs::{self, BlobLink};
 use crate::gateways::{self, Publisher};
 use crate::member::RequestError;
+use crate::outcomes::LatestReports;
 use crate::replica::{Handle, SubmitError};
 use crate::sessions::{Config, Effect, LinkAction, LinkId, LogResult, SentAssignments, Sessions};
 use crate::state_machine::payload;
@@ -17,6 +18,7 @@ use link::{
 };
 use model::NodeDefaults;
 use model::gateway::GATEWAY_TICKET;
+use model::outcomes::{AgentOutcomes, Outcomes};
 use model::protocol::{
     AgentQuery, BlobRequest, BlobResponse, DeliveredDefaults, FromAgent, IMAGE_TICKET, ImageRequest, ToAgent,
 };
@@ -77,6 +79,7 @@ struct Inner {
     /// Read buffer budget shared by all connections.
     read_budget: Budget,
     blob_relays: Semaphore,
+    outcomes: LatestReports<AgentOutcomes>,
 }
 
 struct SessionTable {
@@ -105,6 +108,7 @@ impl Hub {
                 table,
                 read_budget,
                 blob_relays: Semaphore::new(blobs::RELAYS_MAX),
+                outcomes: LatestReports::default(),
             }),
         }
     }
@@ -117,6 +121,12 @@ impl Hub {
     /// Returns the publisher that serves gateways.
     pub fn publisher(&self) -> &Publisher {
         &self.inner.publisher
+    }
+
+    /// Returns the latest results of the agents' and gateways' probes.
+    pub(crate) fn outcomes(&self) -> Outcomes {
+        let now = Instant::now();
+        Outcomes { agents: self.inner.outcomes.read(now), gateways: self.publisher().outcomes().read(now) }
     }
 
     /// Returns a server's RPC address.
@@ -399,7 +409,12 @@ async fn receive_loop(
     reader: &mut AgentReader<'_>,
 ) -> Result<RelayRequest, Error> {
     loop {
-        let message = decode(&reader.next().await?.bytes)?;
+        let mut message: FromAgent = decode(&reader.next().await?.bytes)?;
+        if let FromAgent::Heartbeat { outcomes, .. } = &mut message
+            && let Some(outcomes) = outcomes.take()
+        {
+            hub.inner.outcomes.record(agent, outcomes.limited());
+        }
         if let FromAgent::Hello { node, .. } = &message
             && node.agent != agent
         {

@@ -19,6 +19,7 @@
 //! | [`hub`] | Agent connections |
 //! | `blobs` | Relaying uploaded images to and between agents |
 //! | [`gateways`] | Gateway connections: the routing table and traffic reports |
+//! | `outcomes` | The latest results of the agents' and gateways' probes |
 //! | [`certificates`] | Certificate issuance |
 //! | `route_certificates` | Obtaining and renewing the routes' certificates |
 //! | `keys` | Synchronization of keys kept outside the log |
@@ -38,6 +39,7 @@ pub mod leader;
 pub mod log;
 pub mod machine;
 pub mod member;
+mod outcomes;
 pub mod peers;
 pub mod recovery;
 pub mod replica;

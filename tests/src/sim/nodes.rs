@@ -252,7 +252,11 @@ impl World {
             self.dial(n);
         } else if node.link.is_some() && self.now + wake_ms > node.sent_at + pace.alive_every_ms {
             let generation = node.agent.as_ref().map_or(0, Agent::generation);
-            let sign = if node.welcome { FromAgent::Heartbeat { generation, time: None } } else { FromAgent::Alive };
+            let sign = if node.welcome {
+                FromAgent::Heartbeat { generation, time: None, outcomes: None }
+            } else {
+                FromAgent::Alive
+            };
             self.agent_sends(n, sign);
         }
         let due = self.nodes[n].agent.as_ref().and_then(Agent::wake_at);

@@ -10,6 +10,7 @@ use link::causes::with_causes;
 use link::{Greeting, Link};
 use model::ClusterId;
 use model::gateway::{FromGateway, GATEWAY_PROTOCOL, GATEWAY_TICKET, GatewayInfo, ToGateway};
+use model::outcomes::GatewayOutcomes;
 use prometheus::IntGauge;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -65,6 +66,7 @@ pub(super) struct Follower {
     pub(super) traffic: TrafficSource,
     pub(super) usage: UsageSource,
     pub(super) problems: watch::Receiver<Problems>,
+    pub(super) outcomes: watch::Receiver<Option<GatewayOutcomes>>,
     /// Whether the leader has registered the gateway on the current connection.
     pub(super) registered: watch::Sender<bool>,
     /// Whether the table is up to date.
@@ -157,7 +159,8 @@ impl Follower {
     fn report(&mut self) -> FromGateway {
         let Problems { messages, closed_ports } = self.problems.borrow_and_update().clone();
         let logouts = self.proxy.unpublished_logouts();
-        FromGateway::Report { traffic: self.traffic.take(), problems: messages, closed_ports, logouts }
+        let outcomes = self.outcomes.borrow().clone().map(GatewayOutcomes::limited);
+        FromGateway::Report { traffic: self.traffic.take(), problems: messages, closed_ports, logouts, outcomes }
     }
 
     /// Introduces the gateway, and returns the leader's response.

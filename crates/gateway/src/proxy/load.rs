@@ -30,6 +30,8 @@ pub(crate) struct Load {
     ejected_until_ms: AtomicU64,
     is_closed: AtomicBool,
     idle: Notify,
+    /// How its requests end, if it runs on this node.
+    pub(crate) outcomes: super::outcomes::Tally,
     /// The drain has begun.
     pub(crate) draining: Flag,
     /// The drain is over, so remaining responses must end.

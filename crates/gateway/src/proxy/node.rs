@@ -34,7 +34,7 @@ const PROBE_INTERVAL_MS: u64 = 500;
 
 /// Another node.
 pub(crate) struct Node {
-    name: NodeId,
+    pub(crate) name: NodeId,
     pub(crate) entry: NodeEntry,
     identity: Arc<ArcSwapOption<Identity>>,
     is_avoided: AtomicBool,
@@ -85,6 +85,18 @@ impl Node {
             return Err(io::Error::new(ErrorKind::PermissionDenied, "its certificate is revoked"));
         }
         Ok(stream)
+    }
+
+    /// Checks that its gateway responds on a new connection. A handshake alone does not show that it accepts this node.
+    pub(crate) async fn ping_once(&self, port: u16) -> io::Result<()> {
+        let stream = self.handshake(self.connect(port).await?).await?;
+        let (_keeps_open, mut connection) = h2::client::handshake(stream).await.map_err(io_error)?;
+        let mut pings = connection.ping_pong().ok_or(ErrorKind::Unsupported)?;
+        tokio::select! {
+            biased;
+            closed = connection => Err(closed.map_or_else(io_error, |()| ErrorKind::ConnectionAborted.into())),
+            pong = pings.ping(h2::Ping::opaque()) => pong.map(drop).map_err(io_error),
+        }
     }
 
     /// Records a use of its gateway on `port`, and starts watching it if necessary.

@@ -20,6 +20,7 @@ pub(crate) struct RouteStats {
     pub(crate) active: AtomicU64,
     /// Totals by version, oldest first.
     pub(crate) versions: ArcSwap<Vec<Arc<Totals>>>,
+    pub(crate) outcomes: super::outcomes::Tally,
     recent_latency: [AtomicU64; BUCKETS],
     recent_connections: AtomicU64,
     recent_errors: AtomicU64,

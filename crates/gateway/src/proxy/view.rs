@@ -5,6 +5,7 @@ use super::load::Load;
 use super::node::Node;
 use super::options::Options;
 use super::options::auth::IdentityHeaders;
+use super::reachability::Reachability;
 use super::router::{Miss, Router};
 use super::signal::{Flag, now_ms};
 use super::sleep::Sleep;
@@ -211,6 +212,19 @@ impl ViewBuilder {
                 self.rebuild(app);
             }
         }
+    }
+
+    /// Returns this node's name, and the nodes whose ports it probes next.
+    pub(crate) fn nodes_to_probe(&self, reachability: &Reachability) -> Option<(NodeId, Vec<Arc<Node>>)> {
+        let own = self.own_node.as_ref()?;
+        let avoided = self.nodes.values().filter(|node| node.is_avoided()).map(|node| &node.name);
+        let chosen = reachability.choose(&self.view.table, own, avoided);
+        Some((own.clone(), chosen.into_iter().filter_map(|name| self.nodes.get(name).cloned()).collect()))
+    }
+
+    /// Returns the instances on this node, each with its load.
+    pub(crate) fn local_loads(&self) -> impl Iterator<Item = (&LocalInstance, &Load)> {
+        self.local.values().flatten().filter_map(|local| Some((local, &*self.loads.get(&local.instance)?.0)))
     }
 
     /// Returns the load of a local instance, even one that is not listed yet.

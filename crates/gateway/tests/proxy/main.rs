@@ -15,6 +15,7 @@ mod limits;
 mod observability;
 mod oidc;
 mod options;
+mod outcomes;
 mod protocols;
 mod routing;
 mod services;

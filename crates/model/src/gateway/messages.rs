@@ -73,6 +73,9 @@ pub enum FromGateway {
         /// The logouts that its table lacks.
         #[serde(default, skip_serializing_if = "Logouts::is_empty")]
         logouts: Logouts,
+        /// The results of its probes, once it has any. Earlier releases send none.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        outcomes: Option<crate::outcomes::GatewayOutcomes>,
     },
     /// Sent before each report, and immediately when a request is held. It names only apps that the leader's own table
     /// marks as able to sleep, so it never reaches a leader that cannot decode it.

@@ -128,6 +128,9 @@ pub struct NodeEntry {
     pub address: String,
     /// The port on which its gateway accepts other gateways. `None` if the node has no gateway.
     pub peer_port: Option<u16>,
+    /// Its HTTP and HTTPS ports if it is an edge, for other gateways to probe.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub public_ports: Vec<u16>,
     /// Its certificates with an earlier admission index are revoked.
     #[serde(default)]
     pub revoked_before: u64,

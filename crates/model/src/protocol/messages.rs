@@ -210,6 +210,9 @@ pub enum FromAgent {
         /// The node's wall-clock time.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         time: Option<Timestamp>,
+        /// The results of its probes, when they have changed and every few seconds. Earlier releases send none.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        outcomes: Option<Box<crate::outcomes::AgentOutcomes>>,
     },
 }
 

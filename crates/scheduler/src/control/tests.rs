@@ -262,7 +262,7 @@ async fn follower_relays_agent_to_leader() {
     assert!(matches!(next(&mut relayed).await, ToAgent::Welcome { direct: false, .. }));
     drop(direct);
     let ToAgent::Assign { generation, more: false, .. } = next(&mut relayed).await else { panic!("assignments") };
-    relayed.send(&FromAgent::Heartbeat { generation, time: None }).await.unwrap();
+    relayed.send(&FromAgent::Heartbeat { generation, time: None, outcomes: None }).await.unwrap();
     assert_eq!(next_except_cluster_info(&mut relayed).await, ToAgent::Alive);
     assert_eq!(group.controls[&leader].hub().sessions(|it| it.len()), 1);
     assert!(follower.hub().sessions(|it| it.is_empty()));

@@ -20,7 +20,8 @@ pub(super) fn delay(published: &Table, table: &Table, n_gateways: usize) -> Opti
         return None;
     }
     let adds_gateway = |(id, entry): &(NodeId, Option<NodeEntry>)| {
-        let without_gateway = entry.clone().map(|entry| NodeEntry { peer_port: None, ..entry });
+        let without_gateway =
+            entry.clone().map(|entry| NodeEntry { peer_port: None, public_ports: Vec::new(), ..entry });
         published.nodes.get(id) == without_gateway.as_ref()
     };
     let nodes = std::mem::take(&mut changes.nodes);

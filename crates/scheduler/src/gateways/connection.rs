@@ -198,7 +198,10 @@ impl Connection<'_> {
             match receive(receiver).await? {
                 FromGateway::Used(used) => usage.record(replica, used).await,
                 FromGateway::Hello { .. } => return Err(Error::Closed),
-                FromGateway::Report { traffic, mut problems, closed_ports, logouts } => {
+                FromGateway::Report { traffic, mut problems, closed_ports, logouts, outcomes } => {
+                    if let Some(outcomes) = outcomes {
+                        self.publisher.outcomes().record(self.agent, outcomes.limited());
+                    }
                     if self.is_edge && !logouts.is_empty() {
                         self.publisher.add_logouts(&logouts);
                     }

@@ -6,12 +6,14 @@ use super::history::History;
 use super::load::Load;
 use super::traffic::{self, Window};
 use super::usage::UsageCollector;
+use crate::outcomes::LatestReports;
 use crate::replica::Handle;
 use cluster::autoscale::TrafficSample;
 use cluster::{AppId, State, Timestamp};
 use control::{GatewayActivity, TrafficHistory};
 use imbl::OrdMap;
 use model::gateway::{CanaryTraffic, Challenge, Logouts, RouteSecret, TlsCertificate, Traffic};
+use model::outcomes::GatewayOutcomes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -49,6 +51,7 @@ struct Inner {
     usage: UsageCollector,
     canaries: Mutex<Canaries>,
     logouts: Mutex<Logouts>,
+    outcomes: LatestReports<GatewayOutcomes>,
 }
 
 /// The part of the table that only edges receive.
@@ -97,6 +100,7 @@ impl Publisher {
             usage: UsageCollector::default(),
             canaries: Mutex::default(),
             logouts: Mutex::default(),
+            outcomes: LatestReports::default(),
         };
         Self { inner: Arc::new(inner) }
     }
@@ -203,6 +207,10 @@ impl Publisher {
     pub(crate) fn history(&self, app: &AppId, from: Timestamp, now: Timestamp) -> Option<TrafficHistory> {
         let term = self.inner.replica.status().term;
         lock(&self.inner.history).read(term, app, from.0, now.0)
+    }
+
+    pub(crate) fn outcomes(&self) -> &LatestReports<GatewayOutcomes> {
+        &self.inner.outcomes
     }
 
     pub(crate) fn usage(&self) -> &UsageCollector {

@@ -290,7 +290,7 @@ fn blocked_report_does_not_delay_heartbeats() {
     let instance = desk.state.instances().next().unwrap().id;
     let running = |instance| observation(instance, Health::Unknown);
     desk.receive(link, FromAgent::Report { sequence: 1, observations: vec![running(instance)], destroyed: vec![] });
-    desk.receive(link, FromAgent::Heartbeat { generation: desk.state.index(), time: None });
+    desk.receive(link, FromAgent::Heartbeat { generation: desk.state.index(), time: None, outcomes: None });
     assert_eq!(desk.actions(link), [LinkAction::Send(ToAgent::Alive)], "its report is not in the log yet");
     assert_eq!(desk.heartbeats(), ["n1"]);
     desk.complete_requests(&LogResult::RetryLater);
@@ -401,11 +401,11 @@ fn degrades_node_that_does_not_ack_assignments() {
     let link = desk.join(1);
     let generation = desk.state.index();
     let status = |desk: &Harness| desk.state.node(&NodeId::new("n1")).unwrap().status.clone();
-    desk.receive(link, FromAgent::Heartbeat { generation: generation - 1, time: None });
+    desk.receive(link, FromAgent::Heartbeat { generation: generation - 1, time: None, outcomes: None });
     desk.sessions.sending(link, generation, false, Timestamp(desk.clock));
     for _ in 0..9 {
         desk.advance(1_000);
-        desk.receive(link, FromAgent::Heartbeat { generation: generation - 1, time: None });
+        desk.receive(link, FromAgent::Heartbeat { generation: generation - 1, time: None, outcomes: None });
     }
     assert_eq!(desk.pending, []);
     desk.advance(1_000);
@@ -420,7 +420,7 @@ fn degrades_node_that_does_not_ack_assignments() {
     desk.complete_requests(&LogResult::Done);
     assert!(matches!(status(&desk), NodeStatus::Degraded { .. }));
     desk.sessions.sending(link, generation, false, Timestamp(desk.clock));
-    desk.receive(link, FromAgent::Heartbeat { generation, time: None });
+    desk.receive(link, FromAgent::Heartbeat { generation, time: None, outcomes: None });
     desk.complete_requests(&LogResult::Done);
     assert_eq!(status(&desk), NodeStatus::Ready);
 }
@@ -513,7 +513,7 @@ fn agent_that_keeps_up_is_not_stalled() {
         desk.sessions.sending(link, generation, false, Timestamp(desk.clock));
         desk.advance(500);
         // Always one generation behind.
-        desk.receive(link, FromAgent::Heartbeat { generation: generation - 1, time: None });
+        desk.receive(link, FromAgent::Heartbeat { generation: generation - 1, time: None, outcomes: None });
     }
     assert_eq!(desk.pending, []);
     assert!(!desk.actions(link).contains(&LinkAction::Close));

@@ -240,7 +240,7 @@ async fn serve(link: Link<Stream>, alive_every: Duration, route: Route, seen: Ar
         let frame = tokio::select! {
             frame = receiver.receive_encoded() => frame?.bytes,
             _ = alive.tick() => {
-                sender.send(&FromAgent::Heartbeat { generation: obeyed, time: Some(SystemTime::now().into()) }).await?;
+                sender.send(&FromAgent::Heartbeat { generation: obeyed, time: Some(SystemTime::now().into()), outcomes: None }).await?;
                 continue;
             }
         };

@@ -94,7 +94,7 @@ async fn serve(mut sender: Sender<Stream>, mut receiver: Receiver<Stream>) -> Re
                 None => continue,
             },
             _ = reports.tick() => {
-                FromGateway::Report { traffic: Vec::new(), problems: Vec::new(), closed_ports: Vec::new(), logouts: Logouts::default() }
+                FromGateway::Report { traffic: Vec::new(), problems: Vec::new(), closed_ports: Vec::new(), logouts: Logouts::default(), outcomes: None }
             }
         };
         sender.send(&response).await?;

@@ -47,6 +47,22 @@ async fn the_requests_for_one_name_do_not_depend_on_other_names() {
 }
 
 #[tokio::test]
+async fn the_probe_costs_one_request_and_creates_no_directory() {
+    let (bucket, pool) = (FakeBucket::start(), BlockingPool::for_data());
+    bucket.add_snapshots("/db", 1100);
+    let (data, dir) = node(bucket.config());
+    assert_eq!(data.probe_store(&pool).await, None);
+    assert_eq!(bucket.take_requests().len(), 1);
+    bucket.on_request(|_| Some(403));
+    assert!(data.probe_store(&pool).await.unwrap().starts_with("cannot list snapshot store"));
+
+    let unused = dir.path().join("unused");
+    let (data, _dir) = node(store::Config { store: unused.display().to_string(), ..bucket.config() });
+    assert_eq!(data.probe_store(&pool).await, None);
+    assert!(!unused.exists());
+}
+
+#[tokio::test]
 async fn descriptions_are_read_once_and_changes_by_other_nodes_still_show() {
     let bucket = FakeBucket::start();
     bucket.add_snapshots("/db", 1100);

@@ -55,7 +55,10 @@ impl Record {
         match &self.target {
             // Planned downtime must not look like errors.
             Some(_) if rejection == Some(Rejection::Maintenance) => {}
-            Some(_) if status >= 500 => return self.count_response(status, None),
+            Some(target) if status >= 500 => {
+                target.stats.outcomes.count_failure(model::outcomes::RequestFault::Authentication);
+                return self.count_response(status, None);
+            }
             Some(target) => target.stats.count_refusal(&target.app, status, self.started.elapsed()),
             None => {}
         }

@@ -7,10 +7,11 @@ use super::pool::{self, Key, Link, PrivatePool, STREAM_WINDOW};
 use super::tls;
 use super::upload::Upload;
 use crate::proxy::balance::{Address, App, Backend, Choice};
-use crate::proxy::call::{Call, Failure, Report};
+use crate::proxy::call::{Call, Failure, Hop, Port, Report};
 use crate::proxy::canary::Probe;
 use crate::proxy::headers::{self, INTERNAL};
 use crate::proxy::load::Lease;
+use crate::proxy::outcomes::Pending;
 use crate::proxy::socket::{Io, batch_write};
 use crate::proxy::view::Target;
 use crate::proxy::worker::Worker;
@@ -31,6 +32,8 @@ const LAST_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const KEEP: usize = 64 * 1024;
 /// More than flow control lets through before another gateway refuses, so that any upload can go elsewhere then.
 const KEEP_FOR_GATEWAY: usize = 2 * STREAM_WINDOW as usize;
+/// With a larger body, a request may be waiting for its client instead of the app.
+const TIMED_BODY_BYTES_MAX: u64 = 64 * 1024;
 
 /// The instance that took a call.
 #[derive(Clone, Copy)]
@@ -85,12 +88,38 @@ pub(crate) async fn send(
     call: &Call,
     request: &Outgoing<'_>,
 ) -> Result<Reply, Failure> {
+    let pending = begin(target, call, request.upload);
+    let result = send_to_any(worker, target, call, request).await;
+    if let Some(pending) = pending {
+        pending.end(result.as_ref().map(|reply| Some(reply.response.status().as_u16())).map_err(|failure| *failure));
+    }
+    result
+}
+
+/// Opens a plain TCP stream.
+pub(crate) async fn open(worker: &Worker, target: &Target, call: &Call) -> Result<Stream, Failure> {
+    let pending = begin(target, call, &Upload::default());
+    let result = open_to_any(worker, target, call).await;
+    if let Some(pending) = pending {
+        pending.end(result.as_ref().map(|_| None).map_err(|failure| *failure));
+    }
+    result
+}
+
+/// Counts a call at the gateway that accepted it. An app need not listen on a port that it does not declare.
+fn begin<'a>(target: &'a Target, call: &Call, upload: &Upload) -> Option<Pending<'a>> {
+    let is_counted = call.hop == Hop::First && (matches!(call.port, Port::Declared(_)) || target.app.epoch.is_some());
+    let is_awake = target.app.sleep.as_ref().is_none_or(crate::proxy::sleep::Sleep::is_awake);
+    is_counted.then(|| target.stats.outcomes.begin(is_awake && upload.is_within(TIMED_BODY_BYTES_MAX)))
+}
+
+async fn send_to_any(worker: &Worker, target: &Target, call: &Call, request: &Outgoing<'_>) -> Result<Reply, Failure> {
     let mut search = Search::new(&worker.shared, target, call);
     loop {
         let (choice, lease) = search.next().await?;
         let attempt = Attempt::new(worker, &search, choice)?;
         search.measure(choice, request.probe);
-        let sent = attempt.send(request).await;
+        let sent = attempt.send_counted(request).await;
         match sent.and_then(|(mut response, link)| Ok((attempt.served(&mut response)?, response, link))) {
             Ok((served, response, link)) => {
                 lease.load.record_success(search.call.port);
@@ -113,8 +142,7 @@ pub(crate) async fn send(
     }
 }
 
-/// Opens a plain TCP stream.
-pub(crate) async fn open(worker: &Worker, target: &Target, call: &Call) -> Result<Stream, Failure> {
+async fn open_to_any(worker: &Worker, target: &Target, call: &Call) -> Result<Stream, Failure> {
     let mut search = Search::new(&worker.shared, target, call);
     loop {
         let (choice, lease) = search.next().await?;
@@ -151,6 +179,23 @@ impl<'a> Attempt<'a> {
             node.keep_watching(port);
         }
         Ok(Self { worker, app: &search.app, backend, address, call, is_last_resort: choice.is_last_resort })
+    }
+
+    /// Only an instance's own gateway counts its outcomes: it sees all its requests, and no network fault.
+    async fn send_counted(&self, outgoing: &Outgoing<'_>) -> Sent {
+        let is_timed = outgoing.upload.is_within(TIMED_BODY_BYTES_MAX);
+        let pending = matches!(self.address, Address::Local(_)).then(|| self.backend.load.outcomes.begin(is_timed));
+        let sent = self.send(outgoing).await;
+        if let Some(pending) = pending {
+            match &sent {
+                Ok((response, _)) => pending.end(Ok(Some(response.status().as_u16()))),
+                Err(_) if outgoing.upload.has_failed() => pending.end(Err(Failure::ClientBody)),
+                // The app closed an idle connection, and the request is repeated.
+                Err(Failure::Stale | Failure::Unprocessed) => {}
+                Err(failure) => pending.end(Err(*failure)),
+            }
+        }
+        sent
     }
 
     async fn send(&self, outgoing: &Outgoing<'_>) -> Sent {

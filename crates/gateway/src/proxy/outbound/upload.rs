@@ -113,6 +113,11 @@ impl Upload {
         }
     }
 
+    /// Returns whether the request has no body, or one that is known to be at most this large.
+    pub(crate) fn is_within(&self, bytes: u64) -> bool {
+        self.0.is_none() || self.size().is_some_and(|size| size <= bytes)
+    }
+
     pub(crate) fn size(&self) -> Option<u64> {
         self.0.as_ref()?.borrow().size
     }

@@ -84,6 +84,7 @@ async fn relayed_gateway_follows_the_table_until_the_leader_changes() {
         problems,
         closed_ports: vec![81],
         logouts: Logouts::default(),
+        outcomes: Some(model::outcomes::GatewayOutcomes::default()),
     };
     gateway.link.send(&report).await.unwrap();
     let reported = async {
@@ -94,6 +95,7 @@ async fn relayed_gateway_follows_the_table_until_the_leader_changes() {
     tokio::time::timeout(TIMEOUT, reported).await.expect("the report arrives");
     assert_eq!(leader.gateway_activity().traffic.into_values().collect::<Vec<_>>(), [traffic]);
     assert_eq!(leader.gateway_activity().closed_ports[&81], [7]);
+    assert!(leader.outcomes().gateways[&7].current().is_some());
     let history = leader.traffic_history(&app, model::Timestamp(0), leader.now().plus_ms(60_000));
     assert!(history.is_some_and(|it| it.since <= leader.now() && it.periods.len() >= 2));
 
@@ -213,8 +215,13 @@ async fn logouts_reach_every_edge() {
         let mut edge = Gateway::connect(leader, agent, true, None).await;
         edge.wait_for(|_| true).await;
         let logouts = Logouts::one(agent, u64::MAX);
-        let report =
-            FromGateway::Report { traffic: Vec::new(), problems: Vec::new(), closed_ports: Vec::new(), logouts };
+        let report = FromGateway::Report {
+            traffic: Vec::new(),
+            problems: Vec::new(),
+            closed_ports: Vec::new(),
+            logouts,
+            outcomes: None,
+        };
         edge.link.send(&report).await.unwrap();
         edges.push(edge);
     }
@@ -297,6 +304,7 @@ async fn only_approved_edges_get_user_lists_and_an_outdated_edge_is_reported() {
         problems: Vec::new(),
         closed_ports: Vec::new(),
         logouts: Logouts::default(),
+        outcomes: None,
     };
     outdated.link.send(&report).await.unwrap();
     let reported = async {
@@ -333,7 +341,13 @@ async fn use_of_a_sleeping_app_wakes_it_whatever_the_gateways_protocol() {
             let (app, route) = (app.clone(), "web.example.com/".to_owned());
             let traffic =
                 vec![Traffic { app, route, requests: 1, errors: 1, latency: [0; _], active: 0, canary: None }];
-            FromGateway::Report { traffic, problems: Vec::new(), closed_ports: Vec::new(), logouts: Logouts::default() }
+            FromGateway::Report {
+                traffic,
+                problems: Vec::new(),
+                closed_ports: Vec::new(),
+                logouts: Logouts::default(),
+                outcomes: None,
+            }
         } else {
             FromGateway::Used(model::gateway::Usage { external: [app.clone()].into(), internal: [].into() })
         };

@@ -20,7 +20,7 @@ fn checks_idle_agent_once_per_timeout() {
     for round in 0..300 {
         if round % 8 == 0 {
             for link in &links {
-                desk.receive(*link, FromAgent::Heartbeat { generation: 1, time: None });
+                desk.receive(*link, FromAgent::Heartbeat { generation: 1, time: None, outcomes: None });
             }
         }
         desk.advance(100);
