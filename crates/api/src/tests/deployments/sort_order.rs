@@ -75,6 +75,7 @@ async fn a_refused_image_is_rolled_back_at_once_and_only_once() {
         refuse_image(&world);
         let ended = world.call(&format!("GET /v3/deployments/{id}"), Value::Null).await;
         assert!(ended.text.contains("E0233") && ended.json()["exitCode"] != 0, "{}", ended.text);
+        assert!(ended.text.contains("a database refused an image with another sort order"), "{}", ended.text);
         assert_eq!(spec(&world, DB), before, "{cli}");
         refuse_image(&world);
         assert_eq!(spec(&world, DB), before, "{cli}");
