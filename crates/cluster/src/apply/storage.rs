@@ -12,5 +12,6 @@ mod replicas;
 mod resizing;
 mod sharers;
 mod sharing_rules;
+mod surviving_sharers;
 pub(crate) mod volume_restore;
 pub(crate) mod volumes;

@@ -5,6 +5,7 @@ use crate::apply::membership::adopt::AdoptedBy;
 use crate::apply::targets::{Cause, Target, Targets};
 use crate::command::{Adoption, Rejected};
 use crate::event::Event;
+use crate::state::format_version::SURVIVING_SHARERS;
 use crate::state::restore::Restore;
 use model::protocol::{AdoptableOrphan, Inventory, Observation, ObservedState};
 use model::{AppId, Instance, NodeId, RetentionReason, UnassignedContainer, Version};
@@ -71,13 +72,16 @@ impl Applier<'_> {
 
     /// Applies inventories, and then checks the volumes of `apps`.
     fn catch_up(&mut self, inventories: &BTreeMap<NodeId, Arc<Inventory>>, apps: &BTreeSet<AppId>) {
-        let mut survivors = Vec::new();
+        let (mut survivors, mut sharers) = (Vec::new(), Vec::new());
         for (node, inventory) in inventories {
             self.note_used_volumes(node, inventory);
             self.remove_replaced_instances(node, inventory);
             for survivor in &inventory.survivors {
                 if let Some(spec) = survivor.assignment.spec.as_ref().filter(|_| self.is_in_known_place(survivor)) {
                     self.note_changed_secrets(spec, &survivor.assignment.hints);
+                }
+                if !survivor.assignment.shared.is_empty() {
+                    sharers.push((node.clone(), survivor.clone()));
                 }
                 if self.may_adopt_unasked(node, survivor) {
                     survivors.push((node.clone(), survivor.clone()));
@@ -87,6 +91,11 @@ impl Applier<'_> {
         self.adopt_survivors(Adoption::by_app(survivors));
         for app in apps {
             self.reconcile_volumes(app);
+        }
+        if self.state.supports(SURVIVING_SHARERS) {
+            self.reconcile_sharers(&sharers);
+            sharers.retain(|(node, sharer)| self.may_adopt_unasked(node, sharer));
+            self.adopt_survivors(Adoption::by_app(sharers));
         }
     }
 

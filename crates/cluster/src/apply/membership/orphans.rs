@@ -137,7 +137,7 @@ impl Applier<'_> {
         Ok(())
     }
 
-    /// Marks orphans for removal. Nothing else ever removes one.
+    /// Marks orphans for removal. Only a user does that, and a restored cluster for the sharers of a replaced volume.
     pub(crate) fn remove_orphans(&mut self, instances: &[InstanceId]) -> Result<(), Rejected> {
         for instance in instances {
             if !self.state.nodes.values().any(|it| it.orphans.contains_key(instance)) {

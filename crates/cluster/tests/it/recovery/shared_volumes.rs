@@ -62,3 +62,40 @@ fn sharers_do_not_start_on_a_volume_that_was_replaced_after_the_backup() {
     assert!(!mounted(&world.cluster, WORKER).contains(&old));
     assert_eq!(mounted(&world.cluster, WORKER).first(), mounted(&world.cluster, WEB).first());
 }
+
+#[test]
+fn sharers_of_a_replaced_volume_stop_whenever_their_node_reports() {
+    for is_late in [false, true] {
+        let mut world = world();
+        let backup = world.cluster.state.clone();
+        deploy(&mut world, 1);
+        let outdated = world.running();
+        world.cut_off(0);
+        world.import(WEB, None, true).unwrap();
+        world.run(600);
+        let (current, running) = (volume(&world.cluster, WEB).id, &world.running() - &outdated);
+        assert_eq!(running.len(), 3);
+        world.restore(backup);
+        if is_late {
+            world.settle();
+        }
+        world.hosts[0].is_reachable = true;
+        world.settle();
+        assert_eq!((world.running(), mounted(&world.cluster, WORKER)), (running, vec![current; 2]), "late: {is_late}");
+    }
+}
+
+#[test]
+fn stopped_owner_gets_the_newer_volume_that_its_sharers_run_on() {
+    let mut world = world();
+    deploy(&mut world, 0);
+    let backup = world.cluster.state.clone();
+    world.import(WEB, None, false).unwrap();
+    deploy(&mut world, 1);
+    deploy(&mut world, 0);
+    let (current, running) = (volume(&world.cluster, WEB).id, world.running());
+    world.restore(backup);
+    world.settle();
+    assert_eq!((world.running(), mounted(&world.cluster, WORKER)), (running, vec![current; 2]));
+    assert_eq!(volume(&world.cluster, WEB).id, current);
+}
