@@ -206,6 +206,9 @@ pub(crate) const DROPPED_SETTINGS: Capability = Capability(12);
 /// Volumes can be moved, resized and added, and the leader replaces one whose node stays lost.
 pub(crate) const VOLUME_MOVES: Capability = Capability(12);
 
+/// A rollback may return to a version from before a volume was added.
+pub(crate) const VOLUME_ROLLBACKS: Capability = Capability(13);
+
 /// A restored cluster stops the sharers of replaced volumes, and adopts those of the newest.
 pub(crate) const SURVIVING_SHARERS: Capability = Capability(13);
 

@@ -1,10 +1,11 @@
-//! Changes to the persistent volumes of an app that has data: they may be resized and added, but not removed.
+//! Changes to the persistent volumes of an app that has data: they may be resized and added, and only a rollback
+//! removes one. Its directory then stays with the others.
 
 use crate::apply::Applier;
 use crate::apply::targets::{Target, Targets};
 use crate::command::Rejected;
 use crate::state::State;
-use crate::state::format_version::VOLUME_MOVES;
+use crate::state::format_version::{VOLUME_MOVES, VOLUME_ROLLBACKS};
 use model::{App, AppId, AppSpec, InstanceId, NodeId, PersistentVolume, Reservation};
 use std::collections::BTreeMap;
 
@@ -23,7 +24,13 @@ impl Applier<'_> {
             if !may_resize {
                 return Err(Rejected::Resident { app: spec.id.clone(), what: "they" });
             }
-            if let Some(dropped) = stored.persistent_volumes().find(|volume| !declares(spec, volume)) {
+            let undoes_addition = targets.cause.is_rollback()
+                && self.state.supports(VOLUME_ROLLBACKS)
+                && !stored.is_service_with_data()
+                && spec.persistent_volumes().all(|volume| declares(stored, volume));
+            if !undoes_addition
+                && let Some(dropped) = stored.persistent_volumes().find(|volume| !declares(spec, volume))
+            {
                 return Err(Rejected::DropsVolume { app: spec.id.clone(), volume: dropped.container_path.clone() });
             }
             for volume in self.state.volumes_with_disk(app) {

@@ -45,3 +45,26 @@ fn rollback_of_a_failing_deployment_returns_to_the_old_size() {
     cluster.settle();
     assert_eq!((in_use(&cluster), reserved_mib(&cluster)), (volumes, 200));
 }
+
+#[test]
+fn rollback_passes_an_added_volume_and_keeps_its_data() {
+    for before in [&[][..], &[("/data", 100)]] {
+        let mut cluster = with_database(1, 0);
+        cluster.put(with_volumes(before)).unwrap();
+        cluster.settle();
+        let (app, version) = (cluster.app("/db").id.clone(), cluster.app("/db").current.version);
+        let added = with_volumes(&[("/data", 100), ("/logs", 20)]);
+        cluster.put(added.clone()).unwrap();
+        cluster.settle();
+        let volumes = in_use(&cluster);
+
+        cluster.submit(Command::RestoreApp { app, version, pin: None, force: false }).unwrap();
+        cluster.settle();
+        assert_eq!(cluster.app("/db").current.spec.persistent_volumes().count(), before.len());
+        assert_eq!((cluster.wanted("/db").len(), cluster.is_deploying()), (2, false));
+
+        cluster.put(added).unwrap();
+        cluster.settle();
+        assert_eq!((in_use(&cluster), reserved_mib(&cluster)), (volumes, 240));
+    }
+}
