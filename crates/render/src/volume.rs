@@ -51,6 +51,7 @@ pub fn volume(
             .zip(state.volume_user(it))
             .is_some_and(|(app, it)| app.is_instance_healthy(it) && !state.is_unreachable(it)),
         reason: reason.map(str::to_owned),
+        superseded: retention.is_some_and(|retention| retention.is_superseded),
         retained_at: retention.map(|it| time::print(it.since)),
         expires_at: retention.and_then(|it| Some(time::print(now.0.plus_ms(it.expiry()?.since_ms(now.1))))),
     }

@@ -298,3 +298,21 @@ async fn app_that_runs_nowhere_after_a_cluster_restore_may_have_been_removed() {
     world.fake.settle();
     assert_eq!((steps().await, statuses(&world).await), (json!([]), vec![json!("retained")]));
 }
+
+#[tokio::test]
+async fn restore_supersedes_the_volumes_that_were_retained_until_then() {
+    let world = setup().await;
+    let clear = async || {
+        assert_eq!(world.call("POST /v3/imports/shop/db", json!({ "empty": true })).await.status, 202);
+        world.fake.settle();
+    };
+    clear().await;
+    clear().await;
+    let before = volumes(&world).await;
+    let restored = world.call("POST /v3/volumes/restore", json!({ "volumes": [before[1]["id"]] })).await.json();
+    assert_eq!(restored["replaced"], json!([before[2]["id"]]));
+    world.fake.settle();
+    clear().await;
+    let superseded: Vec<bool> = volumes(&world).await.iter().map(|volume| volume["superseded"] == true).collect();
+    assert_eq!(superseded, [true, false, true, false]);
+}

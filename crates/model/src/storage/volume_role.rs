@@ -41,6 +41,9 @@ pub struct Retention {
     pub spare_from: Option<u32>,
     /// The app's last definition with persistent volumes. A restore re-creates a removed app from it.
     pub definition: AppSpec,
+    /// A user has restored other volumes of its app since, or it has been copied to another node.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub is_superseded: bool,
 }
 
 /// Why an app no longer uses a retained volume.

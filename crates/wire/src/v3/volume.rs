@@ -46,6 +46,9 @@ pub struct StoredVolume {
     /// `node-rejoined` or `forced-switchover`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
+    /// Whether other volumes of its app have been restored since it was retained, or it has been copied to another node.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub superseded: bool,
     /// When it was retained.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retained_at: Option<String>,

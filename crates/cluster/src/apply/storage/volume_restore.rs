@@ -3,10 +3,10 @@
 use crate::apply::Applier;
 use crate::apply::targets::{Target, Targets};
 use crate::command::Rejected;
-use crate::state::format_version::MISSING_VOLUMES;
+use crate::state::format_version::{MISSING_VOLUMES, SUPERSEDED_VOLUMES};
 use model::{
     App, AppId, AppSpec, Deployment, InstanceId, MissingCause, NodeId, PathId, ReplicationPhase, Reservation,
-    RetentionReason, VolumeRole,
+    Retention, RetentionReason, VolumeRole,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -85,6 +85,7 @@ impl Applier<'_> {
             self.retain_volume(volume.id, RetentionReason::Replaced);
         }
         let restored: Vec<InstanceId> = volumes.iter().map(|it| it.0.id).collect();
+        self.supersede_others(&volumes, id);
         self.attach(volumes, id, bytes);
         self.stop_awaiting(id, &restored);
         if are_standbys && let Some(volume) = self.state.reservations.get(&restored[0]) {
@@ -95,6 +96,23 @@ impl Applier<'_> {
             self.put_replication(id, None);
         }
         Ok(())
+    }
+
+    /// Marks the retained volumes that a user has passed over by restoring these to an app.
+    fn supersede_others(&mut self, restored: &Restored, to: &AppId) {
+        if !self.state.supports(SUPERSEDED_VOLUMES) {
+            return;
+        }
+        let apps: BTreeSet<&AppId> = restored.iter().map(|(volume, _)| &volume.app).chain([to]).collect();
+        for volume in self.state.reservations.clone().values().filter(|volume| apps.contains(&volume.app)) {
+            if let Some(retention) = volume.retention()
+                && restored.iter().all(|(chosen, _)| chosen.id != volume.id)
+            {
+                let role = VolumeRole::Retained(Arc::new(Retention { is_superseded: true, ..retention.clone() }));
+                // Events would report these volumes as replaced.
+                self.state.reservations.insert(volume.id, Arc::new(Reservation { role, ..Reservation::clone(volume) }));
+            }
+        }
     }
 
     /// Reattaches the volumes of apps that a rolled-back deployment had removed.

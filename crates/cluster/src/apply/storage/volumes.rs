@@ -144,6 +144,7 @@ impl Applier<'_> {
                 None
             },
             definition: app.volume_definition().unwrap_or(&app.current.spec).clone(),
+            is_superseded: false,
         };
         self.change_app(&volume.app, |app| {
             app.reservations.remove(&id);

@@ -192,3 +192,13 @@ async fn import_of_a_damaged_snapshot_names_an_older_one_of_the_same_volume() {
         assert_has(&fake.run("data list /db").await, &["VOLUME", "/db@t", "00000c000001", "/db@s", "00000c000002"]);
     }
 }
+
+#[tokio::test]
+async fn repeated_restore_of_an_app_changes_nothing() {
+    let mut replaced = retained(NEW, "replaced", V2);
+    replaced["superseded"] = json!(true);
+    let fake = FakeServer::new().on("GET /v3/volumes?app=/", 200, list(&[volume(OLD, "in-use"), replaced]));
+    let output = fake.run("volume restore demo/db --yes").await;
+    assert_has(&output, &["already restored", "volume restore 00000c000002", "-- exit 66"]);
+    assert!(fake.changes().is_empty(), "{:?}", fake.changes());
+}

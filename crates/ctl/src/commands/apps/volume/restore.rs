@@ -37,7 +37,7 @@ pub struct Restore {
 
 const AFTER_HELP: &str = "\
 A removed app is re-created from its last definition. An existing app restarts on the restored volume, and the volume \
-that it had until then is retained.";
+that it had until then is retained. To undo a restore, name that volume by its id.";
 
 impl Restore {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -97,7 +97,8 @@ impl Restore {
     }
 }
 
-/// Returns the app's most recently retained volumes. Volumes of failed imports can only be restored by id.
+/// Returns the app's most recently retained volumes. Those of failed imports, and those that an earlier restore has
+/// replaced or passed over, can only be restored by id.
 fn last_retained<'a>(of_app: &[&'a StoredVolume]) -> Result<Vec<&'a StoredVolume>> {
     let retained = || of_app.iter().copied().filter(|it| it.reason.as_deref().is_some_and(|it| it != "import-failed"));
     let Some(last) = retained().map(|it| &it.retained_at).max() else {
@@ -106,5 +107,14 @@ fn last_retained<'a>(of_app: &[&'a StoredVolume]) -> Result<Vec<&'a StoredVolume
             "if it is still being removed, try again; or choose an id from `ekiden volume list {app}`"
         )));
     };
-    Ok(retained().filter(|it| it.retained_at == *last).collect())
+    let newest = retained().filter(|volume| volume.retained_at == *last);
+    let (superseded, chosen): (Vec<_>, Vec<_>) = newest.partition(|volume| volume.superseded);
+    if chosen.is_empty() {
+        let ids: Vec<&str> = superseded.iter().map(|volume| short(&volume.id)).collect();
+        let what = format!("the volumes of {} were already restored; nothing was changed", of_app[0].app);
+        let hint =
+            format!("to switch to the data that is still retained, run `ekiden volume restore {}`", ids.join(" "));
+        return Err(Error::new(Kind::NotFound, what).hint(hint));
+    }
+    Ok(chosen)
 }
