@@ -45,6 +45,7 @@ pub fn volume(
         size: mib(definition.map_or(it.disk_bytes, AppSpec::volume_bytes)),
         used_bytes,
         status: status.to_owned(),
+        fault: fault(state, it).map(str::to_owned),
         moving_to: outgoing.map(|current| current.to.to_string()),
         instance: it.holder.map(|it| it.to_string()),
         healthy: app
@@ -55,6 +56,13 @@ pub fn volume(
         retained_at: retention.map(|it| time::print(it.since)),
         expires_at: retention.and_then(|it| Some(time::print(now.0.plus_ms(it.expiry()?.since_ms(now.1))))),
     }
+}
+
+fn fault(state: &State, volume: &Reservation) -> Option<&'static str> {
+    if state.app(&volume.app).map_or(volume.has_disappeared, |app| state.has_disappeared(app, volume)) {
+        return Some("missing");
+    }
+    state.node(&volume.node)?.is_lost().then_some("unreachable")
 }
 
 /// Where an app sees its persistent volumes. One with a relative path is a name that a host volume mounts elsewhere.

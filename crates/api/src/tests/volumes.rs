@@ -113,6 +113,7 @@ async fn recovery_names_the_import_that_the_cluster_accepts() {
     world.fake.apply(Principal::Leader, Command::MarkLost { node: node.clone() }).unwrap();
     let step = steps().await[0].clone();
     assert_eq!((&step["kind"], &step["command"]), (&json!("data-unreachable"), &json!(format!("{import} --force"))));
+    assert_eq!(volumes(&world).await[0]["fault"], "unreachable");
     let body = json!({ "snapshot": taken["id"] });
     assert_eq!(world.call("POST /v3/imports/shop/db", body.clone()).await.json()["code"], "E0271");
 

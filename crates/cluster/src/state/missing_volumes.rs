@@ -24,7 +24,7 @@ impl State {
     }
 
     /// Returns whether a volume's directory no longer exists, as its running instance or its last start has found.
-    pub(crate) fn has_disappeared(&self, app: &App, volume: &Reservation) -> bool {
+    pub fn has_disappeared(&self, app: &App, volume: &Reservation) -> bool {
         let is_running = self.volume_user(volume).is_some_and(|it| it.is_running());
         let code = app.last_failure.as_ref().and_then(|failure| failure.code.as_ref());
         let has_failed_to_start =

@@ -33,6 +33,9 @@ pub struct StoredVolume {
     pub used_bytes: Option<u64>,
     /// `in-use`, `unused`, `importing`, `fallback`, `incoming`, `retained` or `destroying`.
     pub status: String,
+    /// Why its data cannot be used: `missing` from the disk of its node, or `unreachable` because that node is lost.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fault: Option<String>,
     /// The node to which it is being moved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub moving_to: Option<String>,

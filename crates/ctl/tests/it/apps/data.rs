@@ -202,3 +202,11 @@ async fn repeated_restore_of_an_app_changes_nothing() {
     assert_has(&output, &["already restored", "volume restore 00000c000002", "-- exit 66"]);
     assert!(fake.changes().is_empty(), "{:?}", fake.changes());
 }
+
+#[tokio::test]
+async fn list_does_not_show_a_missing_volume_as_in_use() {
+    let mut missing = volume(OLD, "in-use");
+    missing["fault"] = json!("missing");
+    let output = FakeServer::new().on(LIST, 200, list(&[missing])).run("volume list demo/db").await;
+    assert!(output.contains(" missing ") && !output.contains("in-use"), "{output}");
+}

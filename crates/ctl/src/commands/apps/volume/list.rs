@@ -43,8 +43,6 @@ pub(crate) fn table(session: &Session<'_>, volumes: &[StoredVolume]) -> Table {
     let mut table = Table::new(&["VOLUME", "APP", "NODE", "PATH", "SIZE", "STATUS", "INSTANCE", "EXPIRES", "USED"]);
     let id = |id: &str| Cell::from(if session.is_wide() { id } else { short(id) });
     for it in volumes {
-        let detail = it.reason.clone().or_else(|| Some(format!("moving to {}", it.moving_to.as_ref()?)));
-        let status = detail.map_or_else(|| it.status.clone(), |why| format!("{} ({why})", it.status));
         let expires = it.expires_at.as_deref().map_or_else(|| "-".to_owned(), |it| session.format_time(it));
         table.row(vec![
             id(&it.id),
@@ -52,11 +50,22 @@ pub(crate) fn table(session: &Session<'_>, volumes: &[StoredVolume]) -> Table {
             (&it.node).into(),
             it.paths.join(",").into(),
             text::mebibytes(it.size.0).into(),
-            status.into(),
+            status(it).into(),
             id(it.instance.as_deref().unwrap_or("-")),
             expires.into(),
             it.used_bytes.map_or_else(|| "-".to_owned(), text::bytes).into(),
         ]);
     }
     table
+}
+
+fn status(volume: &StoredVolume) -> String {
+    let status = &volume.status;
+    match (&volume.fault, &volume.moving_to, &volume.reason) {
+        (Some(fault), ..) if status == "in-use" => fault.clone(),
+        (None, Some(node), _) => format!("{status} (moving to {node})"),
+        (Some(fault), _, Some(reason)) => format!("{status} ({reason}, {fault})"),
+        (Some(detail), _, None) | (None, None, Some(detail)) => format!("{status} ({detail})"),
+        (None, None, None) => status.clone(),
+    }
 }
