@@ -37,6 +37,11 @@ pub fn volume(
         RetentionReason::ForcedSwitchover => "forced-switchover",
     });
     let outgoing = app.and_then(|app| app.running_move()).filter(|current| current.source == it.id);
+    let pending_sharers: Vec<String> = state.pending_sharers(it).iter().map(ToString::to_string).collect();
+    let healthy = app.is_some_and(|app| match state.volume_user(it) {
+        Some(instance) => app.is_instance_healthy(instance) && !state.is_unreachable(instance),
+        None => status == "in-use" && app.desired_count() == 0 && pending_sharers.is_empty(),
+    });
     v3::StoredVolume {
         id: it.id.to_string(),
         app: it.app.to_string(),
@@ -48,9 +53,8 @@ pub fn volume(
         fault: fault(state, it).map(str::to_owned),
         moving_to: outgoing.map(|current| current.to.to_string()),
         instance: it.holder.map(|it| it.to_string()),
-        healthy: app
-            .zip(state.volume_user(it))
-            .is_some_and(|(app, it)| app.is_instance_healthy(it) && !state.is_unreachable(it)),
+        pending_sharers,
+        healthy,
         reason: reason.map(str::to_owned),
         superseded: retention.is_some_and(|retention| retention.is_superseded),
         retained_at: retention.map(|it| time::print(it.since)),

@@ -106,6 +106,22 @@ impl State {
         instances.filter(|instance| instance.shared.values().any(|id| *id == volume.id))
     }
 
+    /// Returns the apps that should run on an active volume of another app, and are not healthy on it alone yet.
+    pub fn pending_sharers(&self, volume: &Reservation) -> Vec<&AppId> {
+        let owner = volume.app.name_in_group();
+        let is_pending = |app: &&Arc<App>| {
+            let mut n_healthy = 0;
+            for instance in self.instances_of(app).filter(|instance| !self.is_unreachable(instance)) {
+                if instance.shared.get(owner).is_some_and(|id| *id != volume.id) && !instance.has_ended() {
+                    return true;
+                }
+                n_healthy += u32::from(instance.is_desired() && app.is_instance_healthy(instance));
+            }
+            !app.is_job() && n_healthy < app.desired_count()
+        };
+        self.sharers_of(&volume.app).filter(|_| volume.is_active()).filter(is_pending).map(|app| &app.id).collect()
+    }
+
     /// Returns what an agent needs to mount a volume in a sharer.
     pub(crate) fn shared_mount(&self, reservation: InstanceId) -> SharedMount {
         let volume = self.reservation(reservation);

@@ -42,7 +42,10 @@ pub struct StoredVolume {
     /// The instance that holds it, which may be stopping.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instance: Option<String>,
-    /// Whether that instance is running and passes its health checks.
+    /// The other apps that mount it and are not healthy on it yet, such as after an import.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pending_sharers: Vec<String>,
+    /// Whether the instance that holds it is running and passes its health checks. If only sharers use it, whether they do.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub healthy: bool,
     /// Why it is retained: `app-removed`, `replaced`, `import-failed`, `moved`, `cluster-restore`, `node-lost`,

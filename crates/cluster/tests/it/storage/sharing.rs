@@ -421,3 +421,17 @@ fn sharer_does_not_create_an_empty_volume_for_data_that_is_missing() {
     assert_eq!((cluster.state.reservations().count(), cluster.wanted(WORKER).len()), (0, 0));
     assert!(explanation(&cluster, WORKER).contains("waits for its data"));
 }
+
+#[test]
+fn sharers_are_pending_until_they_are_healthy_on_the_imported_volume() {
+    let mut cluster = shop();
+    let is_pending = |cluster: &Cluster| cluster.state.pending_sharers(&volume(cluster, WEB)) == [&id(WORKER)];
+    assert!(!is_pending(&cluster));
+    change(&mut cluster, VolumeChange::Import { app: id(WEB), source: None, options: ImportOptions::default() })
+        .unwrap();
+    cluster.remove_stopped();
+    cluster.run_agents(Health::Healthy);
+    assert!(cluster.app(WEB).running_import().is_none() && is_pending(&cluster));
+    cluster.settle();
+    assert!(!is_pending(&cluster));
+}
