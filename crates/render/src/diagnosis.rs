@@ -1,7 +1,9 @@
 //! Words the cause of an app's failure and its fix.
 
+use cluster::recovery::{self, Loss, Remedy};
 use cluster::scheduling::diagnosis::{self, Diagnosis, Fault};
 use cluster::scheduling::failing;
+use cluster::scheduling::launch_hold::describe_missing;
 use cluster::{App, AppSpec, ClosedPort, ClusterTime, Failure, HealthKind, StartFailureCause, State};
 use std::net::SocketAddr;
 use wire::shell::clip;
@@ -17,6 +19,21 @@ pub(super) fn diagnosis(state: &State, app: &App, now: ClusterTime) -> Option<v3
     let (kind, cause, fix) = describe(subject, &fault);
     let cause = if subject.id == app.id { cause } else { format!("job {} failed: {cause}", subject.id) };
     Some(v3::Diagnosis { app: app.id.to_string(), kind: kind.to_owned(), cause, fix, certain: is_certain })
+}
+
+/// Diagnoses an app whose deployment cannot finish until a user chooses its data.
+pub(super) fn awaited_data(state: &State, app: &App) -> Option<v3::Diagnosis> {
+    let id = &app.id;
+    let Some(Loss::Missing(missing)) = recovery::losses(state, app).into_iter().next() else { return None };
+    let fix = match recovery::remedy(state, app, Loss::Missing(missing)) {
+        Remedy::RestoreVolume => {
+            format!("run `ekiden volume restore {} --to {id}` to start it on that data", missing.id)
+        }
+        _ => format!("run `ekiden status {id}` to see how to get the data back"),
+    };
+    let cause = format!("it does not start on an empty volume, because {}", describe_missing(missing));
+    let diagnosis = v3::Diagnosis { app: id.to_string(), kind: "data".to_owned(), cause, fix, certain: true };
+    (app.desired_count() > 0).then_some(diagnosis)
 }
 
 /// Returns the failed job that blocks an app's new version.

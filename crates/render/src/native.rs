@@ -1,6 +1,6 @@
 //! Renders nodes, deployments, diagnostics and locks for `/v3`.
 
-use super::diagnosis::diagnosis;
+use super::diagnosis::{awaited_data, diagnosis};
 use super::{is_listed, task};
 use cluster::scheduling::explain;
 use cluster::{
@@ -154,7 +154,7 @@ fn deployment_diagnoses(state: &State, it: &Deployment, now: ClusterTime) -> Vec
     }
     let open = it.changes.iter().filter(|(_, change)| !change.settled && change.step <= it.step);
     let apps = open.filter_map(|(id, change)| state.live_app(id).filter(|app| change.to == Some(app.current.version)));
-    apps.filter_map(|app| diagnosis(state, app, now)).take(FAILURES_KEPT).collect()
+    apps.filter_map(|app| awaited_data(state, app).or_else(|| diagnosis(state, app, now))).take(FAILURES_KEPT).collect()
 }
 
 /// Returns a deployment's status name.

@@ -6,6 +6,14 @@ use cluster::{Command, Principal, Termination, TerminationKind, VOLUME_DISAPPEAR
 use model::protocol::{DataResponse, DataState, ObservedState};
 use serde_json::{Value, json};
 
+fn database(id: &str) -> Value {
+    let mut db = app(id, 1);
+    db["container"]["volumes"] = json!([{ "containerPath": "data", "mode": "RW", "persistent": { "size": 16 } }]);
+    db["container"]["portMappings"] = json!([]);
+    db["healthChecks"] = json!([]);
+    db
+}
+
 /// A cluster that runs `/shop/db`, which has a volume.
 async fn setup() -> TestApi {
     let world = TestApi::new();
@@ -13,11 +21,7 @@ async fn setup() -> TestApi {
     for node in world.fake.state().nodes() {
         world.fake.set_logs(node.id().as_str(), Vec::new());
     }
-    let mut db = app("/shop/db", 1);
-    db["container"]["volumes"] = json!([{ "containerPath": "data", "mode": "RW", "persistent": { "size": 16 } }]);
-    db["container"]["portMappings"] = json!([]);
-    db["healthChecks"] = json!([]);
-    world.run(db).await;
+    world.run(database("/shop/db")).await;
     world
 }
 
@@ -316,4 +320,20 @@ async fn restore_supersedes_the_volumes_that_were_retained_until_then() {
     clear().await;
     let superseded: Vec<bool> = volumes(&world).await.iter().map(|volume| volume["superseded"] == true).collect();
     assert_eq!(superseded, [true, false, true, false]);
+}
+
+#[tokio::test]
+async fn deployment_of_a_renamed_app_names_the_restore_that_it_waits_for() {
+    let world = setup().await;
+    let volume = volumes(&world).await[0]["id"].as_str().unwrap().to_owned();
+    let started = world.call("PUT /v2/groups/shop", json!({ "apps": [database("/shop/store")] })).await.json();
+    let path = format!("GET /v3/deployments/{}", started["deploymentId"].as_str().unwrap());
+    world.fake.settle();
+    let diagnosis = world.call(&path, Value::Null).await.json()["diagnoses"][0].clone();
+    assert_eq!((&diagnosis["kind"], &diagnosis["certain"]), (&json!("data"), &json!(true)));
+    assert!(diagnosis["fix"].as_str().unwrap().contains(&format!("volume restore {volume} --to /shop/store")));
+
+    world.call("POST /v3/volumes/restore", json!({ "volumes": [volume], "app": "/shop/store" })).await;
+    world.fake.settle();
+    assert_eq!(world.call(&path, Value::Null).await.json()["status"], "succeeded");
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub struct Diagnosis {
     /// The app.
     pub app: String,
-    /// `image`, `command`, `start`, `memory`, `exit`, `port` or `health`.
+    /// `image`, `command`, `start`, `memory`, `exit`, `port`, `health` or `data`.
     pub kind: String,
     /// What goes wrong.
     pub cause: String,
