@@ -172,9 +172,8 @@ pub(crate) fn plugins() -> Response {
 pub(crate) async fn snapshot(api: &Api, request: &Request) -> Result<Response, Error> {
     let state = api.state().await?;
     let bytes = cluster_backups::encode(state, &api.config.cluster, &api.config.version, api.control.now()).await?;
-    // Every release up to 0.4.0 reports this version.
-    let is_early_cli = request.headers.get(header::USER_AGENT).is_some_and(|agent| agent == "ekiden/0.1.0");
-    let bytes = if is_early_cli { control::snapshot::for_early_clis(&bytes).unwrap_or(bytes) } else { bytes };
+    let bytes =
+        if request.is_from_early_cli() { control::snapshot::for_early_clis(&bytes).unwrap_or(bytes) } else { bytes };
     let mut response = Response::new(Body::from(bytes));
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
     Ok(response)

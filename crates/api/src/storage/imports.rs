@@ -7,8 +7,10 @@ use crate::transport::error::{Error, Missing, json};
 use crate::transport::request::Request;
 use crate::transport::response::ok;
 use axum::response::Response;
+use cluster::state::format_version::MISSING_VOLUMES;
 use cluster::{
-    AppId, AppSpec, Command, DataSnapshot, ImportSource, InstanceId, NodeId, PathId, SnapshotName, VolumeChange,
+    App, AppId, AppSpec, Command, DataSnapshot, ImportSource, InstanceId, NodeId, PathId, SnapshotName, State,
+    VolumeChange,
 };
 use http::StatusCode;
 use model::protocol::DataState;
@@ -24,13 +26,14 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
 /// `POST /v3/imports/{id}`
 pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = app_id(request)?;
-    let (requested, options) = parse::import(&request.object()?)?;
+    let (requested, mut options) = parse::import(&request.object()?)?;
     let state = api.state().await?;
     let app = state.live_app(&id).ok_or_else(|| Error::no_app(&id))?;
     let spec = app.current.spec.clone();
     if !spec.is_resident() {
         return Err(Error::NotImportable(format!("{id} has no persistent volume; add one under `volumes` first")));
     }
+    options.force |= request.is_from_early_cli() && options.volume.is_none() && can_leave_lost_nodes(&state, app);
     let own_names: Vec<PathId> =
         std::iter::once(id.clone()).chain(state.base_ids(&id)).map(|id| PathId::from(&id)).collect();
     let mut windows = None;
@@ -94,6 +97,18 @@ async fn latest(api: &Api, id: &AppId) -> Result<v3::Import, Error> {
     let import = app.import.as_ref();
     let import = import.ok_or_else(|| Error::NotFound(Missing::Other, format!("{id} has had no import")))?;
     Ok(render::import(&state, app, import))
+}
+
+/// Returns whether an import needs `force` only because of lost nodes, and will retain the volumes on them. The CLI of
+/// 0.3.0 cannot send `force`, and its own server accepted such an import.
+fn can_leave_lost_nodes(state: &State, app: &App) -> bool {
+    let mut unreachable =
+        state.active_volumes(app).filter(|volume| state.unreachable_writer(volume).is_some()).peekable();
+    state.supports(MISSING_VOLUMES)
+        && state.volume_retention_ms() > 0
+        && app.replication.is_none()
+        && unreachable.peek().is_some()
+        && unreachable.all(|volume| state.node(&volume.node).is_some_and(|node| node.is_lost()))
 }
 
 /// Rejects a name with snapshots of several volumes for an app that has several `volumes`. Its newest snapshot could

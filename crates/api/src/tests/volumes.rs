@@ -337,3 +337,22 @@ async fn deployment_of_a_renamed_app_names_the_restore_that_it_waits_for() {
     world.fake.settle();
     assert_eq!(world.call(&path, Value::Null).await.json()["status"], "succeeded");
 }
+
+#[tokio::test]
+async fn cli_without_force_replaces_a_lost_volume_only_if_that_is_retained() {
+    for (volume_retention_ms, status, expected) in
+        [(86_400_000, 202, &["retained", "in-use"][..]), (0, 409, &["in-use"])]
+    {
+        let world = setup().await;
+        let settings = cluster::Settings { volume_retention_ms, ..world.fake.state().settings().clone() };
+        world.fake.apply(Principal::Leader, Command::Configure { settings }).unwrap();
+        let taken = world.call("POST /v3/data", json!({ "app": "/shop/db" })).await.json();
+        let node = world.fake.state().reservations().next().unwrap().node.clone();
+        world.fake.apply(Principal::Leader, Command::MarkLost { node }).unwrap();
+        let headers = [("content-type", "application/json"), ("user-agent", "ekiden/0.1.0")];
+        let body = json!({ "snapshot": taken["id"] }).to_string();
+        assert_eq!(world.send("POST /v3/imports/shop/db", &headers, body).await.status, status);
+        world.fake.settle();
+        assert_eq!(statuses(&world).await, expected);
+    }
+}

@@ -50,6 +50,11 @@ pub(crate) struct Request {
 }
 
 impl Request {
+    /// Returns whether the CLI of a release up to 0.4.0 sent it. They all report the same version.
+    pub(crate) fn is_from_early_cli(&self) -> bool {
+        self.headers.get("user-agent").is_some_and(|agent| agent == "ekiden/0.1.0")
+    }
+
     /// Returns the caller's identity.
     pub(crate) fn principal(&self) -> Principal {
         self.caller.principal.clone()
