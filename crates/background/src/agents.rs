@@ -216,6 +216,47 @@ mod tests {
         }
     }
 
+    /// An agent that lists `/db` immediately, and `/db` and `/manual` after this many seconds.
+    struct LargeStore(usize);
+
+    impl Agents for LargeStore {
+        fn query_stats(&self, _: &NodeId, _: StatsQuery) -> BoxStream<'static, StatsResponse> {
+            stream::empty().boxed()
+        }
+
+        fn query_data(&self, node: &NodeId, query: DataQuery) -> BoxStream<'static, DataResponse> {
+            let stored = |name: &str| {
+                let snapshot = DataSnapshot {
+                    name: PathId::parse(name).unwrap(),
+                    taken: model::Timestamp(1),
+                    app: model::AppId::parse("/db").unwrap(),
+                    volumes: Vec::new(),
+                    bytes: 1,
+                    kept_bytes: 1,
+                    origin: model::SnapshotOrigin::default(),
+                    format: model::SnapshotFormat::default(),
+                    verification: None,
+                    verification_attempt: None,
+                };
+                DataResponse::Snapshot(snapshot, DataState::Kept)
+            };
+            if query != DataQuery::List {
+                return stream::iter([stored("/db")]).boxed();
+            }
+            let heartbeats = SlowAgent(1, vec![DataResponse::Heartbeat; self.0]).query_data(node, query);
+            heartbeats.chain(stream::iter([stored("/db"), stored("/manual")])).boxed()
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn gives_up_a_slow_listing_only_if_every_app_has_a_backup_under_its_own_name() {
+        let apps = ["/db", "/other"].map(|name| PathId::parse(name).unwrap());
+        for (seconds, n_apps, n_listed) in [(4, 1, Some(2)), (6, 1, Some(1)), (40, 2, Some(2)), (60, 2, None)] {
+            let listed = list_backups(&LargeStore(seconds), &NodeId::new("n1"), &apps[..n_apps]).await;
+            assert_eq!(listed.ok().map(|snapshots| snapshots.len()), n_listed, "{seconds} s, {n_apps} apps");
+        }
+    }
+
     #[tokio::test(start_paused = true)]
     async fn waits_for_a_working_agent_and_never_returns_a_partial_list() {
         let incomplete = DataResponse::Incomplete { reason: "access denied".to_owned() };
