@@ -127,7 +127,7 @@ impl HealthChecker {
         Self { since, list: checks.collect(), first: 0 }
     }
 
-    /// Probes new checks immediately and at short intervals, because requests are waiting. No failure counts earlier.
+    /// Probes new checks immediately and at short intervals, because their result is awaited. No failure counts earlier.
     pub(crate) fn probe_eagerly(&mut self) {
         for check in self.list.iter_mut().filter(|it| !it.has_result && it.regular_start.is_none()) {
             check.regular_start = Some(std::mem::replace(&mut check.due, self.since));
@@ -209,6 +209,7 @@ impl HealthChecker {
         if check.regular_start.is_some() && age_ms < WAKING_MS {
             check.pause_ms = check.pause_ms.min(WAKING_RETRY_MS);
         }
+        let is_first_failure = check.last_response.is_none();
         let is_second_look = std::mem::take(&mut check.is_recheck);
         match &outcome {
             ProbeOutcome::Success => check.last_response = None,
@@ -241,7 +242,7 @@ impl HealthChecker {
                 check.failed(cause, is_second_look, leave_after, now);
                 true
             }
-            Some(cause) => check.record_grace_failure(cause, now),
+            Some(cause) => check.record_grace_failure(cause, now) || is_first_failure,
         }
     }
 
@@ -257,6 +258,11 @@ impl HealthChecker {
         } else {
             Health::Healthy
         }
+    }
+
+    /// Returns whether a check is not passing, although none of the probes that this checker has made is failing.
+    pub(crate) fn awaits_probe(&self) -> bool {
+        self.list.iter().any(|check| !check.result.alive) && self.list.iter().all(|check| check.last_response.is_none())
     }
 
     /// Returns whether the instance is unhealthy but still below the deregistration threshold.

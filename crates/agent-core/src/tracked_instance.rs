@@ -70,6 +70,8 @@ pub(super) struct TrackedInstance {
     pub(super) restored: Vec<CheckResult>,
     /// It was already running when this process first observed it.
     pub(super) adopted: bool,
+    /// Its checks began when its container was already running, so the servers may know of a later success.
+    has_resumed_checks: bool,
     /// The agent saw it running.
     pub(super) ran: bool,
     /// The agent stopped its container.
@@ -167,6 +169,7 @@ impl TrackedInstance {
             port_wait: None,
             restored: Vec::new(),
             adopted: false,
+            has_resumed_checks: false,
             ran: false,
             stopping: false,
             ended: None,
@@ -315,7 +318,15 @@ impl TrackedInstance {
 
     /// Returns the state to report, or `None` if it is unknown or the instance is just about to start.
     pub(super) fn seen(&self) -> Option<ObservedState> {
-        if self.orphan { None } else { self.current_state() }
+        if self.orphan || self.is_health_in_doubt() { None } else { self.current_state() }
+    }
+
+    /// Returns whether it may be healthy although the saved results, which can be old or lost, do not show that. An
+    /// update would stop it immediately if it were reported like that.
+    fn is_health_in_doubt(&self) -> bool {
+        self.has_resumed_checks
+            && (self.assignment.started || !self.confirmed)
+            && self.checks.as_ref().is_some_and(HealthChecker::awaits_probe)
     }
 
     fn current_state(&self) -> Option<ObservedState> {
@@ -445,6 +456,10 @@ impl TrackedInstance {
                     self.checks_version = self.assignment.policy;
                 }
                 self.checks = Some(HealthChecker::new(&self.active_checks, now, &remembered, spread));
+                self.has_resumed_checks = self.container.is_none();
+                if self.is_health_in_doubt() {
+                    self.checks.iter_mut().for_each(HealthChecker::hurry);
+                }
                 self.ran = true;
                 // Diagnostics must be saved again after this run.
                 (self.last_response, self.diagnostics) = (None, None);

@@ -411,3 +411,25 @@ fn check_trial_lasts_min_healthy_time_and_survives_restart() {
     }]);
     assert_eq!(desk.agent.counts().serving, 1);
 }
+
+#[test]
+fn restarted_agent_without_health_results_probes_before_it_reports() {
+    let assignment = || tolerant_assignment(1, vec![http_check("/ok")]);
+    let mut earlier = Harness::new(false);
+    earlier.assign(vec![assignment()]);
+    earlier.done(1, OperationResult::Succeeded(running()));
+    for (outcome, expected) in [(ProbeOutcome::Success, Health::Healthy), (fail(), Health::Unknown)] {
+        for saved in [earlier.agent.saved(), SavedState::default()] {
+            let mut desk = Harness::from_saved(false, saved);
+            let listed = [(1, ListedState::Running { ip: Some("172.17.0.2".into()), ipv6: None })];
+            let mut outputs = desk.feed(Input::Connected { cluster: CLUSTER });
+            outputs.extend(desk.list(&listed));
+            outputs.extend(desk.assign_all(vec![Assignment { started: true, ..assignment() }]));
+            outputs.extend(desk.inspected(1, running()));
+            assert!(outputs.iter().any(|output| matches!(output, Output::Probe { .. })), "{outputs:?}");
+            assert!(!outputs.iter().any(|output| matches!(output, Output::Report { .. })), "{outputs:?}");
+            let seen = report_of(&mut desk, probe_result(1, 0, outcome.clone())).unwrap().seen;
+            assert!(matches!(seen, ObservedState::Running { health, .. } if health == expected), "{seen:?}");
+        }
+    }
+}
