@@ -192,7 +192,7 @@ environments:
 
 #[test]
 fn former_keys_are_equivalent() {
-    for (form, new, old) in names::ALIASES {
+    for (form, new, old) in aliases::ALIASES {
         let required = if form == "health" { "command: x, " } else { "" };
         let file = |defaults: &str, keys: &str| {
             format!(
@@ -204,7 +204,7 @@ fn former_keys_are_equivalent() {
         assert_ne!(expect, expand("", ""));
         assert_eq!(expand("", &format!("{old}: 30")), expect);
         // Either name overrides or removes a default that uses the other.
-        let same_key = names::ALIASES.into_iter().filter(|&(_, current, other)| current == new && other != old);
+        let same_key = aliases::ALIASES.into_iter().filter(|&(_, current, other)| current == new && other != old);
         for (default, own) in same_key.map(|(.., other)| (old, other)).chain([(old, new), (new, old)]) {
             assert_eq!(expand(&format!("{default}: 40"), &format!("{own}: 30")), expect);
             assert_eq!(expand(&format!("{default}: 40"), &format!("{own}: null")), expand("", ""));
