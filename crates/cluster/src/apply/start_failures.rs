@@ -70,8 +70,8 @@ impl Applier<'_> {
         }
         self.mark_volume_used(instance);
         for id in instance.mounted_reservations() {
-            if let Some(volume) = self.state.reservations.get_mut(&id)
-                && self.state.supports(MISSING_VOLUMES)
+            if self.state.supports(MISSING_VOLUMES)
+                && let Some(volume) = self.state.reservations.get_mut(&id)
             {
                 Arc::make_mut(volume).has_data = true;
             }
