@@ -18,6 +18,7 @@ pub(crate) mod job_runs;
 mod locks;
 pub(crate) mod membership;
 mod mutes;
+mod operations;
 mod policy_enforcement;
 mod report;
 mod routes;
@@ -93,6 +94,7 @@ impl State {
         change.update_sleep();
         change.update_volumes();
         change.review_lost_instances();
+        change.update_operations();
         change.update_status_histories();
         Ok(change.applied)
     }
@@ -128,6 +130,8 @@ struct Applier<'a> {
     crashed_canaries: BTreeSet<AppId>,
     /// The databases that refused their image in this entry.
     refused_images: BTreeSet<AppId>,
+    /// The apps and nodes whose waiting operations must be reviewed.
+    changed_claims: BTreeSet<model::operation::Subject>,
     /// The caller.
     principal: Principal,
 }
@@ -143,6 +147,7 @@ impl<'a> Applier<'a> {
             pruned,
             crashed_canaries,
             refused_images: BTreeSet::new(),
+            changed_claims: BTreeSet::new(),
             principal,
         }
     }
@@ -182,6 +187,7 @@ impl<'a> Applier<'a> {
             Command::PromoteCanaries { deployment, one_step } => self.promote_canaries(deployment, one_step),
             Command::Kill { instances, scale, force, wipe } => self.kill(&instances, scale, force, wipe),
             Command::ChangeVolumes { change } => self.change_volumes(change),
+            Command::ChangeOperation { change } => self.change_operation(*change),
             Command::ResetBackoff { app } => self.reset_backoff(&app),
             Command::SetMaintenance { app, maintenance } => self.set_maintenance(&app, maintenance),
             Command::Lock { path, options } => self.lock(path, options),
@@ -295,6 +301,7 @@ impl<'a> Applier<'a> {
             self.state.block_unreleased_apps();
         }
         self.touch_apps_with_volumes();
+        self.track_everything();
         Ok(())
     }
 

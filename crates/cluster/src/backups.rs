@@ -3,6 +3,7 @@
 //! The snapshot store is the only record: a backup is due while the store has none since the last scheduled time. A new
 //! leader therefore reaches the same decision as the old one, and a backup that a crash interrupted is due again.
 
+pub mod progress;
 mod retention;
 pub mod temporary_instance;
 pub mod verification;
@@ -12,10 +13,11 @@ pub use retention::expired;
 
 use crate::state::State;
 use crate::state::format_version::NESTED_SNAPSHOTS;
+use model::operation::{BackupRequest, BackupSource};
 use model::protocol::{DataState, StoreLayout, TakeSnapshotRequest};
 use model::{
-    App, AppSettings, BACKUP_CLOCK_SKEW_MS, BackupPolicy, DataSnapshot, Health, InitialData, Instance, InstanceId,
-    NodeId, PathId, Timestamp,
+    App, AppSettings, BACKUP_CLOCK_SKEW_MS, BackupPolicy, DataSnapshot, InitialData, Instance, InstanceId, NodeId,
+    PathId, Timestamp,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -117,7 +119,6 @@ pub struct Source<'a> {
     pub node: &'a NodeId,
     /// The [`model::Reservation::data_id`] of its volume, if the app has persistent volumes.
     pub volume: Option<InstanceId>,
-    reservation: Option<InstanceId>,
     instance: Option<&'a Instance>,
 }
 
@@ -184,19 +185,11 @@ pub fn sources<'a>(state: &'a State, app: &'a App) -> Vec<Source<'a>> {
     if !app.current.spec.is_resident() {
         let running = state.instances_of(app).filter(|it| it.is_running() && it.is_desired());
         let best = running.min_by_key(|it| (state.is_unreachable(it), !app.is_instance_healthy(it)));
-        return best
-            .map(|it| Source { node: &it.node, volume: None, reservation: None, instance: Some(it) })
-            .into_iter()
-            .collect();
+        return best.map(|it| Source { node: &it.node, volume: None, instance: Some(it) }).into_iter().collect();
     }
     let volumes = state.active_volumes(app).filter(|it| !it.unused && !it.is_standby).map(|it| {
         let holder = it.holder.and_then(|it| state.instance(it)).filter(|it| !it.has_ended());
-        Source {
-            node: &it.node,
-            volume: Some(it.data_id()),
-            reservation: Some(it.id),
-            instance: holder.map(|it| &**it),
-        }
+        Source { node: &it.node, volume: Some(it.data_id()), instance: holder.map(|it| &**it) }
     });
     volumes.collect()
 }
@@ -246,6 +239,26 @@ pub fn initial_data(state: &State, app: &App, volume: InstanceId) -> Option<Init
     let seed = app.current.spec.policy.settings.data_snapshot.get()?;
     let is_own_backup = seed.name.as_str() == app.id.as_str();
     Some(if is_own_backup { InitialData::Import } else { InitialData::Seed })
+}
+
+/// Returns what an agent needs to take a backup, unless the app is gone.
+pub fn take_request(state: &State, request: &BackupRequest, source: &BackupSource) -> Option<TakeSnapshotRequest> {
+    let app = state.app(&request.app)?;
+    Some(TakeSnapshotRequest {
+        name: request.name.clone(),
+        at: request.at,
+        app: app.id.clone(),
+        instance: source.instance,
+        reservation: source.reservation,
+        data_id: request.volume,
+        volumes: app.current.spec.persistent_volumes().map(|volume| volume.container_path.clone()).collect(),
+        dump: app.current.spec.policy.settings.data_dump.get().cloned(),
+        keep: request.keep,
+        cluster: Some(state.cluster()),
+        due: request.due,
+        initial_data: source.reservation.and_then(|volume| initial_data(state, app, volume)),
+        layout: store_layout(state),
+    })
 }
 
 /// Returns the layout for new snapshots.
@@ -329,7 +342,7 @@ impl Assessor<'_> {
             return Report { status: Status::Unknown, reason: Some(reason), check_at, ..report };
         }
         let is_running = self.seen.in_progress().any(|(_, snapshot)| snapshot.app == self.app.id);
-        let obstacle = self.obstacle(source);
+        let obstacle = self.obstacle(source, due).filter(|_| !is_running);
         let store_error = source.and_then(|it| {
             let error = self.seen.stores.get(it.node)?.error.as_ref()?;
             Some(format!("cannot list the snapshots on node {}: {error}", it.node))
@@ -343,17 +356,25 @@ impl Assessor<'_> {
         let tried = failure.map(|it| it.0).max(attempt.map(|it| it.at));
         // A store that cannot be listed may still accept a backup. The agent skips one that it has already taken.
         if !is_running && obstacle.is_none() && (store_error.is_none() || is_expected) && self.may_try(due, tried) {
-            report.take = source.map(|it| (it.node.clone(), self.request(it, due)));
+            report.take = source.and_then(|source| {
+                let request = self.request(source, due);
+                let source = self.state.backup_source(&request)?;
+                Some((source.node.clone(), take_request(self.state, &request, &source)?))
+            });
             report.check_at = now.plus_ms(POLL_MS_MIN);
         }
         (report.status, report.reason) = match store_error.or_else(|| failure.map(|it| it.1.clone())) {
             Some(why) => (Status::Failed, Some(why)),
             None if self.is_late(covered) => {
-                let cause = obstacle.unwrap_or(if is_running { "it is still running" } else { "it has not finished" });
+                let cause = obstacle.as_deref().unwrap_or(if is_running {
+                    "it is still running"
+                } else {
+                    "it has not finished"
+                });
                 (Status::Late, Some(cause.to_owned()))
             }
             None if is_running => (Status::Running, None),
-            None => (Status::Pending, obstacle.map(str::to_owned)),
+            None => (Status::Pending, obstacle),
         };
         report
     }
@@ -373,17 +394,15 @@ impl Assessor<'_> {
     }
 
     /// Returns why a backup cannot start now.
-    fn obstacle(&self, source: Option<&Source<'_>>) -> Option<&'static str> {
-        let has_checks = !self.app.current.spec.policy.health_checks.is_empty();
-        match source.map(|it| it.instance) {
-            _ if self.app.running_import().is_some() => Some("an import is in progress"),
-            None => Some("the app has no running instance and no stored data"),
-            Some(None) if self.dump().is_some() => Some("the dump command needs a running instance"),
-            // An instance that started during the copy would not be paused.
-            Some(None) => (self.app.desired_count() > 0).then_some("the instance is starting"),
-            Some(Some(it)) if !it.is_running() => Some("the instance is starting"),
-            Some(Some(it)) => (self.dump().is_some() && has_checks && it.health == Health::Unknown)
-                .then_some("the instance has not passed a health check yet"),
+    fn obstacle(&self, source: Option<&Source<'_>>, due: Timestamp) -> Option<String> {
+        let blocker = source.and_then(|source| self.state.backup_blocker(self.app, &self.request(source, due)));
+        match (blocker, source) {
+            (Some(conflict), _) => Some(format!("waiting for {conflict}")),
+            // The new volume counts as unused until an instance runs on it.
+            (None, None) if self.app.running_import().is_some() => Some("an import is in progress".to_owned()),
+            (None, None) => Some("the app has no running instance and no stored data".to_owned()),
+            (None, Some(source)) => (self.dump().is_some() && source.instance.is_none())
+                .then(|| "the dump command needs a running instance".to_owned()),
         }
     }
 
@@ -405,22 +424,16 @@ impl Assessor<'_> {
         self.app.current.spec.policy.settings.data_dump.get()
     }
 
-    fn request(&self, source: &Source<'_>, due: Timestamp) -> TakeSnapshotRequest {
-        TakeSnapshotRequest {
+    fn request(&self, source: &Source<'_>, due: Timestamp) -> BackupRequest {
+        BackupRequest {
+            app: self.app.id.clone(),
             name: PathId::from(&self.app.id),
             at: self.now,
-            app: self.app.id.clone(),
-            instance: source.instance.map(|it| it.id),
-            reservation: source.reservation,
-            data_id: source.volume,
-            volumes: self.app.current.spec.persistent_volumes().map(|it| it.container_path.clone()).collect(),
-            dump: self.dump().cloned(),
+            volume: source.volume,
+            instance: source.instance.map(|instance| instance.id),
             // An agent of an earlier release would also remove manual snapshots.
             keep: u32::MAX,
-            cluster: Some(self.state.cluster()),
             due: Some(due),
-            initial_data: source.reservation.and_then(|volume| initial_data(self.state, self.app, volume)),
-            layout: store_layout(self.state),
         }
     }
 }

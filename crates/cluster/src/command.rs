@@ -265,6 +265,8 @@ pub enum Command {
     },
     /// Removes or restores persistent volumes, or starts or cancels an import.
     ChangeVolumes { change: VolumeChange },
+    /// Cancels an operation, or begins or ends a backup or verification.
+    ChangeOperation { change: Box<model::operation::OperationChange> },
     /// Resets an app's launch backoff.
     ResetBackoff { app: AppId },
     /// Puts an app's routes into maintenance, or with `None` takes them out.
@@ -522,6 +524,7 @@ impl Command {
     /// Returns whether users may submit this command. The others are for servers and agents.
     pub const fn is_user_command(&self) -> bool {
         match self {
+            Self::ChangeOperation { change } => change.is_for_users(),
             Self::PutApps { .. }
             | Self::AddImage { .. }
             | Self::ScaleApps { .. }
@@ -814,6 +817,8 @@ pub struct Applied {
     pub version: Option<Version>,
     /// The deployment that applies the change.
     pub deployment: Option<DeploymentId>,
+    /// The backup or verification that was begun.
+    pub operation: Option<model::OperationId>,
     /// The request is a duplicate, and this is the original's result.
     pub repeated: bool,
     /// The instances that were killed.

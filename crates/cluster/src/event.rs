@@ -72,6 +72,8 @@ pub enum Event {
     },
     /// A deployment ended and has an outcome.
     DeploymentEnded { deployment: Arc<Deployment> },
+    /// An operation began or ended, or waits for something else than before.
+    OperationChanged { operation: Arc<model::Operation> },
     /// A group was created, changed or removed.
     GroupChanged {
         group: PathId,

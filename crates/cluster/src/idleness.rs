@@ -67,7 +67,9 @@ impl Idleness {
                 to_record.insert(path.clone());
             }
             // A job that runs every hour delays the sleep only while it runs.
-            if due.max(used.plus_ms(after_ms)) <= known_until && !state.apps_in(path).any(|app| state.is_busy(app)) {
+            if due.max(used.plus_ms(after_ms)) <= known_until
+                && !state.apps_in(path).any(|app| state.must_stay_awake(app))
+            {
                 idle.insert(path.clone());
             }
             self.environments.insert(path.clone(), used);

@@ -22,7 +22,9 @@ pub fn restore_at(state: &State, app: &App, volume: &Reservation) -> Option<Clus
 pub fn due_volume<'a>(state: &'a State, app: &'a App, now: ClusterTime) -> Option<&'a Reservation> {
     let is_due = |volume: &&Reservation| restore_at(state, app, volume).is_some_and(|at| at <= now);
     let mut volumes = state.active_volumes(app).map(AsRef::as_ref);
-    volumes.find(is_due).filter(|_| app.running_import().is_none() && !state.is_restoring())
+    volumes
+        .find(is_due)
+        .filter(|_| state.check_admissible(model::OperationKind::Restore, &app.id).is_ok() && !state.is_restoring())
 }
 
 /// Returns the newest of the `intact` snapshots that is of this very volume and has passed a verification.

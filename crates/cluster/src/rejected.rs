@@ -117,6 +117,15 @@ pub enum Rejected {
     /// A change to persistent volumes is not possible in their current state. The text has the problem and the fix.
     #[error("{0}")]
     VolumeConflict(String),
+    /// The table of conflicts refuses the change while another one is in progress.
+    #[error("{}", .0.refusal())]
+    InProgress(model::operation::Conflict),
+    /// No such operation.
+    #[error("operation {operation} does not exist; run `ekiden operation list --all` to list operations")]
+    NoOperation { operation: model::OperationId },
+    /// The operation has ended, or must run to its end.
+    #[error("the {} {}", .kind.noun(), if *.has_ended { "has already ended" } else { "cannot be cancelled" })]
+    NotCancellable { kind: model::OperationKind, has_ended: bool },
     /// Another app has this Consul service name, and unique names are required.
     #[error(
         "App '{}' would register in Consul as '{}', which app '{}' already uses. Choose another id or port name, or \

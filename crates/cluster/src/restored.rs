@@ -61,6 +61,7 @@ impl State {
         }));
         self.forget_moves();
         self.doubt_primaries();
+        self.restore_operations();
         for deployment in self.active.clone() {
             let (time, moment, command) = (self.time, self.moment, Command::Pause { deployment });
             // Cannot fail: the deployment is active.

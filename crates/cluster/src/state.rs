@@ -2,6 +2,7 @@
 
 pub(crate) mod access;
 mod awaited_ports;
+mod before_operations;
 pub mod canaries;
 pub(crate) mod canary_counts;
 pub mod capacity;
@@ -19,6 +20,7 @@ mod lookups;
 pub(crate) mod missing_volumes;
 pub(crate) mod names;
 pub(crate) mod needed_images;
+pub(crate) mod operations;
 pub(crate) mod release_jobs;
 pub mod replicas;
 pub mod restore;
@@ -83,6 +85,9 @@ pub struct State {
     pub(crate) deployments: OrdMap<DeploymentId, Arc<Deployment>>,
     /// The deployments in progress.
     pub(crate) active: OrdSet<DeploymentId>,
+    /// The long-running changes that are in progress or have ended recently.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub(crate) operations: OrdMap<model::OperationId, Arc<model::Operation>>,
     /// Explicitly created groups, including those removed since the oldest retained tree version.
     pub(crate) groups: OrdMap<PathId, Arc<Group>>,
     /// The retained versions of the group tree, oldest first. Each deployment that changes the tree adds one.
@@ -213,6 +218,7 @@ impl PartialEq for State {
             && (&self.nodes, &self.lost_together) == (&other.nodes, &other.lost_together)
             && self.deployments == other.deployments
             && self.active == other.active
+            && self.operations == other.operations
             && (&self.groups, &self.tree, &self.tombstones) == (&other.groups, &other.tree, &other.tombstones)
             && self.reservations == other.reservations
             && self.settings == other.settings
@@ -426,7 +432,7 @@ impl State {
     /// Returns when a deployment fails unless it makes progress: [`Deployment::due`], extended by the timeout of any
     /// job that it is running.
     pub fn fails_at(&self, deployment: &Deployment) -> Option<ClusterTime> {
-        let due = deployment.due()?;
+        let due = deployment.due().filter(|_| self.operations_in(deployment.id).all(|part| !part.is_waiting()))?;
         let runs = deployment.changes.iter().filter(|(_, it)| it.runs && !it.settled);
         let tries = runs.filter_map(|(id, _)| {
             let app = self.apps.get(id)?;

@@ -4,6 +4,7 @@
 
 pub mod histories;
 
+pub use crate::state::operations::rule::hooks as conflicts;
 pub use ::model::testing::{app, assignment, health_check, node, port};
 
 use crate::command::{Command, Entry, Principal};

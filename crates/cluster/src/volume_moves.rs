@@ -109,42 +109,20 @@ fn reason_not_to_stop(state: &State, app: &App, source: &Reservation, to: &Node)
     if let NodeStatus::Degraded { reason } = &to.status {
         return Some(format!("waiting for node {}, which is degraded: {reason}", to.id()));
     }
-    if let Some(reason) = sharer_to_wait_for(state, source) {
-        return Some(reason);
+    if let Some(sharer) = state.sharers_of(&source.app).find(|app| state.unsaved_orphans(&app.id).next().is_some()) {
+        return Some(format!("waiting for the orphans of {}, which may write to the volume", sharer.id));
     }
-    let user = state.volume_user(source)?;
-    if app.is_job() {
-        return Some("waiting for the job to finish".to_owned());
+    if let Some(conflict) = state.volume_move_blocker(app) {
+        return Some(format!("waiting for {conflict}"));
     }
-    // A deployment that cannot finish may be the reason for the move.
-    if !app.is_instance_healthy(user) {
-        return None;
-    }
+    let user = state.volume_user(source).filter(|user| app.is_instance_healthy(user))?;
     let roles = app.replication.as_deref().filter(|roles| roles.primary == source.id);
     if roles.is_some_and(|roles| successors(state, app, roles).next().is_some()) {
         return Some("waiting for a switchover to a standby".to_owned());
     }
-    if app.deployment.is_some() {
-        return Some("waiting for the app's deployment".to_owned());
-    }
     let mut others = state.instances_of(app).filter(|other| other.id != user.id && other.is_desired());
     let is_another_starting = others.any(|other| !app.is_instance_healthy(other) && !state.is_unreachable(other));
     is_another_starting.then(|| "waiting for the app's other instances to be healthy".to_owned())
-}
-
-/// Returns why an app that shares the volume should not be stopped now.
-fn sharer_to_wait_for(state: &State, source: &Reservation) -> Option<String> {
-    if let Some(sharer) = state.sharers_of(&source.app).find(|app| state.unsaved_orphans(&app.id).next().is_some()) {
-        return Some(format!("waiting for the orphans of {}, which may write to the volume", sharer.id));
-    }
-    state.sharing_instances(source).filter(|instance| instance.is_desired()).find_map(|instance| {
-        let sharer = state.app(&instance.app)?;
-        if sharer.is_job() {
-            return Some(format!("waiting for the job {} to finish", sharer.id));
-        }
-        let is_deploying = sharer.deployment.is_some() && sharer.is_instance_healthy(instance);
-        is_deploying.then(|| format!("waiting for the deployment of {}", sharer.id))
-    })
 }
 
 /// Returns the state without the instances that move with `source`, which must not count against their own constraints.

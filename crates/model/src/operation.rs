@@ -15,8 +15,9 @@ pub use outcome::{OperationEnd, OperationFailure, OperationOutcome};
 pub use table::{Decision, can_meet, decide};
 pub use work::{Backup, BackupRequest, BackupSource, BackupStage, OperationChange, VerificationRequest, Work};
 
-use crate::{AppId, ClusterTime, DeploymentId, OperationId, PathId, Timestamp};
+use crate::{App, AppId, ClusterTime, DeploymentId, NodeId, OperationId, PathId, SnapshotName, Timestamp};
 use serde::{Deserialize, Serialize};
+use std::fmt;
 use std::sync::Arc;
 
 /// How many ended operations of each kind are retained.
@@ -59,6 +60,49 @@ pub struct Conflict {
     pub operation: Option<OperationId>,
 }
 
+impl Conflict {
+    /// Words the rejection of a change that met it.
+    pub fn refusal(&self) -> String {
+        let subject = &self.subject;
+        match self.kind {
+            OperationKind::Import | OperationKind::Restore => {
+                format!("an import into {subject} is in progress; wait for it, or run `ekiden data cancel {subject}`")
+            }
+            OperationKind::Move => format!(
+                "a volume of {subject} is being moved; wait for that, or run `ekiden volume move {subject} --cancel`"
+            ),
+            OperationKind::Snapshot | OperationKind::Dump => format!("another snapshot of {subject} is in progress"),
+            OperationKind::Verification => format!("another verification is running on {subject}"),
+            OperationKind::Switchover => format!("a switchover of {subject} is in progress"),
+            _ => format!("wait for {self}"),
+        }
+    }
+}
+
+/// Completes "waiting for".
+impl fmt::Display for Conflict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let subject = &self.subject;
+        match self.kind {
+            OperationKind::Release => write!(f, "a release command that uses {subject}, and its rollout"),
+            OperationKind::Job => write!(f, "the job {subject} to finish"),
+            OperationKind::Start => write!(f, "the instance of {subject} to start"),
+            kind => write!(f, "the {}", kind.describe(subject)),
+        }
+    }
+}
+
+impl App {
+    /// Returns how its data is backed up.
+    pub fn backup_kind(&self) -> OperationKind {
+        if self.current.spec.policy.settings.data_dump.get().is_some() {
+            OperationKind::Dump
+        } else {
+            OperationKind::Snapshot
+        }
+    }
+}
+
 impl Operation {
     /// Returns whether it is waiting or running.
     pub const fn is_active(&self) -> bool {
@@ -90,6 +134,33 @@ impl Operation {
     /// Returns the details of a snapshot or dump.
     pub fn backup(&self) -> Option<&Backup> {
         if let Work::Backup(backup) = &self.work { Some(backup) } else { None }
+    }
+
+    /// Returns the snapshot that it takes or verifies.
+    pub fn snapshot(&self) -> Option<SnapshotName> {
+        match &self.work {
+            Work::Backup(backup) => Some(backup.request.snapshot()),
+            Work::Verification(request) => Some(request.snapshot.clone()),
+            _ => None,
+        }
+    }
+
+    /// Returns the node whose agent does the work of a backup or verification, once that has started.
+    pub fn agent_node(&self) -> Option<&NodeId> {
+        match &self.work {
+            Work::Backup(backup) => backup.source.as_ref().map(|source| &source.node),
+            Work::Verification(request) => Some(&request.node),
+            _ => None,
+        }
+    }
+
+    /// Names it, as in `volume move of /shop/db`.
+    pub fn title(&self) -> String {
+        let title = self.kind.describe(&self.subject);
+        match self.claims.len() {
+            n @ 2.. if self.kind == OperationKind::Deploy => format!("{title} and {} more", n - 1),
+            _ => title,
+        }
     }
 
     /// Returns its subject and those of its claims, possibly with repetitions.

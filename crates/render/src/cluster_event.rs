@@ -8,7 +8,7 @@ use wire::time;
 use wire::v3;
 
 /// The event types, in the order of `docs/how-to/monitoring.md`.
-pub const EVENT_TYPES: [&str; 50] = [
+pub const EVENT_TYPES: [&str; 53] = [
     "app-created",
     "app-changed",
     "app-autoscaled",
@@ -26,6 +26,9 @@ pub const EVENT_TYPES: [&str; 50] = [
     DEPLOYMENT_ENDED,
     "canary-changed",
     "canary-verdict",
+    "operation-waiting",
+    "operation-started",
+    "operation-ended",
     "placement-failed",
     "instance-launched",
     "instance-running",
@@ -98,6 +101,7 @@ pub fn cluster_event(event: &Event) -> Option<v3::ClusterEvent> {
             };
             v3::ClusterEvent { app: Some(app.to_string()), ..reported }
         }
+        Event::OperationChanged { operation } => operation_event(operation)?,
         Event::DeploymentPaused { deployment } => deployment_event(deployment, "deployment-paused", "paused"),
         Event::DeploymentResumed { deployment } => deployment_event(deployment, "deployment-continued", "resumed"),
         Event::DeploymentEnded { deployment } => {
@@ -265,6 +269,7 @@ pub fn cluster_event(event: &Event) -> Option<v3::ClusterEvent> {
 pub fn is_about(event: &Event, path: &PathId) -> bool {
     let is_in = |it: &AppId| is_within(path, it.as_str());
     match event {
+        Event::OperationChanged { operation } => operation.concerns(path),
         Event::AppPut { version, .. } => is_in(&version.spec.id),
         Event::AppRemoved { app }
         | Event::PlacementFailed { app, .. }
@@ -330,6 +335,27 @@ fn new_event(kind: &str, message: impl Into<String>) -> v3::ClusterEvent {
 fn deployment_event(it: &Deployment, kind: &str, message: impl Into<String>) -> v3::ClusterEvent {
     let app = if it.changes.len() == 1 { it.changes.keys().next().map(ToString::to_string) } else { None };
     v3::ClusterEvent { deployment: Some(it.id.to_string()), app, ..new_event(kind, message) }
+}
+
+fn operation_event(operation: &cluster::Operation) -> Option<v3::ClusterEvent> {
+    let (kind, what) = match (operation.outcome(), operation.waiting_for.first()) {
+        (_, Some(conflict)) => ("operation-waiting", format!("is waiting for {conflict}")),
+        (None, None) if operation.has_waited => ("operation-started", "has its turn".to_owned()),
+        // A deployment's own events report its start and end.
+        _ if operation.kind == cluster::OperationKind::Deploy => return None,
+        (None, None) => ("operation-started", "started".to_owned()),
+        (Some(outcome), None) => (
+            "operation-ended",
+            outcome.reason().map_or_else(|| "succeeded".to_owned(), |reason| format!("did not succeed: {reason}")),
+        ),
+    };
+    Some(v3::ClusterEvent {
+        app: operation.app().map(ToString::to_string),
+        node: operation.subject.node().map(ToString::to_string),
+        deployment: operation.deployment().map(|id| id.to_string()),
+        operation: Some(operation.id.to_string()),
+        ..new_event(kind, format!("{} {what}", operation.title()))
+    })
 }
 
 fn instance_event(it: &Instance, kind: &str, message: impl Into<String>) -> v3::ClusterEvent {

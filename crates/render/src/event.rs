@@ -49,6 +49,7 @@ pub fn events(state: &State, principal: &Principal, event: &Event, light: bool) 
         | Event::BackoffReset { .. }
         | Event::PullRequested { .. }
         | Event::PullEnded { .. }
+        | Event::OperationChanged { .. }
         | Event::AppAutoscaled { .. }
         | Event::SleepChanged { .. }
         | Event::ReplicationChanged { .. }

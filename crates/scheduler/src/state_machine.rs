@@ -199,6 +199,7 @@ fn weight(event: &Event) -> usize {
             | Event::EnvironmentEnding { environment }
             | Event::EnvironmentEnded { environment } => environment.link.len() + 64 * environment.rest.awake.len(),
             Event::LockTaken { lock } | Event::LockEnded { lock, .. } => lock.reason.len() + lock.link.len(),
+            Event::OperationChanged { operation } => size_of::<cluster::Operation>() + size_of_val(&*operation.claims),
             Event::PlacementFailed { reason, .. } => reason.len(),
             Event::PerfReportAdded { report, .. } => size_of::<PerfReport>() + report.content.len(),
             Event::ReleaseAdded { release, .. } => size_of::<Release>() + release.content.len(),

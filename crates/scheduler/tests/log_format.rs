@@ -364,6 +364,7 @@ fn commands() -> Vec<(&'static str, Command)> {
         Command::PromoteCanaries { deployment: deployment(), one_step: true },
         Command::Kill { instances: vec![instance(1)], scale: true, force: false, wipe: false },
         Command::ResetBackoff { app: app.clone() },
+        Command::ChangeOperation { change: Box::new(model::operation::OperationChange::Cancel(deployment().into())) },
         Command::SetMaintenance {
             app: app.clone(),
             maintenance: Some(model::gateway::Maintenance { allow: vec!["10.0.0.0/8".parse().unwrap()] }),
@@ -781,6 +782,7 @@ fn name(command: &Command) -> &'static str {
         Command::Degrade { .. } => "degrade",
         Command::RemoveNode { .. } => "remove_node",
         Command::Autoscale { .. } => "autoscale",
+        Command::ChangeOperation { .. } => "change_operation",
         Command::ChangeSleep { .. } => "change_sleep",
         Command::RegisterGateway { .. } => "register_gateway",
         Command::Mute { .. } => "mute",

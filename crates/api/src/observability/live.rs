@@ -123,6 +123,7 @@ impl PendingChanges {
                 self.apps.insert(instance.app.clone());
                 self.nodes.insert(instance.node.clone());
             }
+            Event::OperationChanged { operation } => self.apps.extend(operation.app().cloned()),
             Event::LockTaken { .. } | Event::LockEnded { .. } => self.locks = true,
             Event::NodeChanged { node } | Event::NodeTrustChanged { node } => {
                 self.nodes.insert(node.id().clone());

@@ -99,6 +99,7 @@ impl WaitOptions {
     pub(crate) fn holders(&self, rejected: &Rejected) -> Option<Vec<Blocker>> {
         match rejected {
             Rejected::Locked { deployments } => Some(deployments.iter().copied().map(Blocker::Deployment).collect()),
+            Rejected::InProgress(conflict) => conflict.operation.map(|id| vec![Blocker::Operation(id)]),
             // Never wait for a pin: it lasts until a user removes it.
             Rejected::LockConflict(it) if self.for_locks && it.lock.pinned.is_none() => {
                 Some(vec![Blocker::Lock(it.lock.id)])

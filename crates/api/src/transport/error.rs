@@ -301,6 +301,7 @@ fn rejection(rejected: &Rejected) -> (StatusCode, ErrorBody) {
         | Rejected::NoEnvironment { .. }
         | Rejected::NoMember { .. }
         | Rejected::NoVolume { .. }
+        | Rejected::NoOperation { .. }
         | Rejected::NoOrphan { .. } => StatusCode::NOT_FOUND,
         Rejected::NoToken => StatusCode::UNAUTHORIZED,
         Rejected::TooManyDeployments { .. }
@@ -368,6 +369,8 @@ fn rejection(rejected: &Rejected) -> (StatusCode, ErrorBody) {
         | Rejected::NotRunning { .. }
         | Rejected::Unadoptable { .. }
         | Rejected::VolumeConflict(_)
+        | Rejected::InProgress(_)
+        | Rejected::NotCancellable { .. }
         | Rejected::InvalidDefaults(_)
         | Rejected::NoChange => StatusCode::CONFLICT,
     };

@@ -190,7 +190,10 @@ fn rejection_code(rejected: &Rejected) -> Code {
         Rejected::NoOrphan { .. } => Code::NoOrphan,
         Rejected::Unadoptable { .. } => Code::Unadoptable,
         Rejected::NoLock { .. } => Code::NoLock,
-        Rejected::NoPath { .. } | Rejected::UnknownTokenName { .. } | Rejected::NoMember { .. } => Code::NotFound,
+        Rejected::NoOperation { .. }
+        | Rejected::NoPath { .. }
+        | Rejected::UnknownTokenName { .. }
+        | Rejected::NoMember { .. } => Code::NotFound,
         Rejected::Exists { .. } | Rejected::GroupExists { .. } | Rejected::NameHasToken { .. } => Code::Exists,
         Rejected::Nested { .. }
         | Rejected::PathIsApp { .. }
@@ -203,7 +206,8 @@ fn rejection_code(rejected: &Rejected) -> Code {
         Rejected::Resident { .. } | Rejected::DropsVolume { .. } => Code::Resident,
         Rejected::VolumeTaken { .. } => Code::VolumeTaken,
         Rejected::NoVolume { .. } => Code::NoVolume,
-        Rejected::VolumeConflict(_) | Rejected::InvalidDefaults(_) => Code::VolumeConflict,
+        Rejected::NotCancellable { .. } => Code::NotCancellable,
+        Rejected::InProgress(_) | Rejected::VolumeConflict(_) | Rejected::InvalidDefaults(_) => Code::VolumeConflict,
         Rejected::OtherEnvironment(_) => Code::OtherEnvironment,
         Rejected::SecretsFileMissing { .. } => Code::SecretsFileMissing,
         Rejected::ForeignService { .. } => Code::ForeignService,

@@ -87,6 +87,9 @@ impl Applier<'_> {
         if aim.spec.is_resident() && self.state.unsaved_orphans(&app.id).next().is_some() {
             return false;
         }
+        if self.state.launch_blocker(&app).is_some() {
+            return false;
+        }
         let LaunchTarget { node, ports, reservation } = place;
         let Some(extra_bytes) = self.extra_disk_bytes(&app, &aim, &node, reservation) else { return false };
         let Some(shared) = self.shared_launch(&app, &node) else { return false };
@@ -247,6 +250,9 @@ impl Applier<'_> {
             return false;
         };
         let app = self.state.apps.get(&instance.app).map(Arc::clone);
+        if app.as_ref().is_some_and(|app| self.state.defers_stop(app, id, reason)) {
+            return false;
+        }
         if let Some(app) = &app
             && let Some(canary) = canary::of(self.state, app)
             && matches!(reason, StopReason::Replaced | StopReason::Surplus | StopReason::Drained)

@@ -37,6 +37,8 @@ impl Applier<'_> {
         if is_rotation && !force {
             self.check_rotation(&path)?;
         }
+        // The rotation takes the place of the rollback.
+        let force = force || (is_rotation && self.preempt_idle_canaries(&path)?);
         let restart = restart || is_rotation;
         let users = self
             .state
@@ -56,7 +58,8 @@ impl Applier<'_> {
             // A job gets the new value for its next run, and does not run now.
             let is_job = |it: &AppId| self.state.live_app(it).is_some_and(|it| it.current.spec.policy.is_job());
             targets.jobs.incidental = users.into_iter().filter(is_job).collect();
-            self.deploy(targets, force)?;
+            let kind = if is_rotation { model::OperationKind::Rotation } else { model::OperationKind::Deploy };
+            self.deploy_for(kind, targets, force)?;
             // Use the deployment's version, so that its instances get this value.
             self.state.newest_version
         };

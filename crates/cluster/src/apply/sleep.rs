@@ -130,7 +130,7 @@ impl Applier<'_> {
 
     fn put_environment_to_sleep(&mut self, path: &PathId) -> bool {
         let is_due = self.state.environment(path).and_then(|it| it.rest.due).is_some_and(|due| due <= self.now());
-        if !is_due || self.state.apps_in(path).any(|app| self.state.is_busy(app)) {
+        if !is_due || self.state.apps_in(path).any(|app| self.state.must_stay_awake(app)) {
             return false;
         }
         let sleeps = |app: &&Arc<App>| !app.is_asleep() && !app.is_stopped() && !app.current.spec.is_unscheduled_job();

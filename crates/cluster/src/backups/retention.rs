@@ -85,7 +85,11 @@ fn in_use(state: &State, owner: &App, intact: &[&DataSnapshot]) -> BTreeSet<Time
             }
         }
         let imported = app.running_import().and_then(|it| Some(it.source.as_ref()?.snapshot()));
-        let names = [initial, imported, app.initial_snapshot()].into_iter().flatten();
+        let queued = state.queued_import(&app.id).and_then(|queued| match &queued.work {
+            model::operation::Work::QueuedImport { source: Some(source), .. } => Some(source.snapshot()),
+            _ => None,
+        });
+        let names = [initial, imported, queued, app.initial_snapshot()].into_iter().flatten();
         used.extend(names.filter(is_owners).filter_map(|it| it.taken));
     }
     used

@@ -48,8 +48,10 @@ impl DryRun {
     /// Copies the state, starting at `now`.
     pub fn of(state: &State, now: ClusterTime) -> Self {
         let now = now.max(state.moment());
+        let mut copy = state.clone();
+        copy.skip_backups();
         Self {
-            state: state.clone(),
+            state: copy,
             queue: WorkQueue::default(),
             now,
             apps: BTreeMap::new(),

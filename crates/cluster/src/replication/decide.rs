@@ -152,6 +152,7 @@ impl Monitor {
         let is_close =
             |standby: &InstanceId| self.lag_bytes(replication, *standby).is_some_and(|lag| lag <= SWITCHOVER_BYTES);
         if must_restart(state, app, replication.primary)
+            && !state.must_wait(model::OperationKind::Switchover, &app.id)
             && let Some(to) = successors(state, app, replication).find(is_close)
         {
             return Some(ReplicationStep::Demote { to });

@@ -152,6 +152,14 @@ pub fn sentences(state: &State, app: &App, now: ClusterTime) -> Vec<String> {
     if let Some(waiting) = self::app(state, app, now).filter(|_| !pull_first::awaits_pull(state, app, now)) {
         sentences.push(sentence(state, app, &waiting, now));
     }
+    let own = state
+        .operations_of(id)
+        .filter(|operation| operation.deployment().is_some() && operation.deployment() == app.deployment);
+    for operation in own.filter(|operation| operation.kind != model::OperationKind::Release) {
+        let is_canary = operation.kind == model::OperationKind::Canary;
+        let conflicts = operation.waiting_for.iter().filter(|conflict| is_canary || conflict.subject.app() == Some(id));
+        sentences.extend(conflicts.map(|conflict| format!("{id}: waiting for {conflict}")));
+    }
     sentences.extend(pull_first::sentences(state, app, now));
     sentences.extend(canary_sentences(state, app, now));
     sentences.extend(crate::scheduling::replica_status::sentences(state, app));

@@ -21,6 +21,8 @@ pub enum LaunchHold {
     NotAwake(AppId),
     /// It cannot mount the volume of another app yet.
     SharedVolume(SharerWait),
+    /// Another operation has a claim that it needs.
+    Operation(model::operation::Conflict),
 }
 
 impl LaunchHold {
@@ -36,6 +38,9 @@ impl LaunchHold {
             if n > 0 {
                 return Some(Self::Orphans(n));
             }
+        }
+        if let Some(conflict) = state.launch_blocker(app) {
+            return Some(Self::Operation(conflict));
         }
         if let Some(other) = awaited_start(state, app) {
             return Some(Self::NotStarted(other));
@@ -75,7 +80,7 @@ impl LaunchHold {
             Self::ClusterRestore | Self::NodeUnreported(_) => Some("cluster restore"),
             Self::Orphans(_) => Some("orphans"),
             Self::SharedVolume(_) => Some("shared volume"),
-            Self::PreviousWriter | Self::NotStarted(_) | Self::NotAwake(_) => None,
+            Self::PreviousWriter | Self::NotStarted(_) | Self::NotAwake(_) | Self::Operation(_) => None,
         }
     }
 
@@ -89,6 +94,7 @@ impl LaunchHold {
                 "containers that are newer than the cluster's backup run in its place; see `ekiden node orphan list`"
                     .to_owned()
             }
+            Self::Operation(conflict) => format!("waiting for {conflict}"),
             Self::SharedVolume(wait) => wait.to_string(),
             Self::PreviousWriter => "waiting for its previous instance to stop".to_owned(),
             Self::NotStarted(other) => format!("waiting for {other} to start"),

@@ -233,6 +233,7 @@ impl WorkQueue {
                 | Event::DeploymentSettled { app, .. } => {
                     self.add(app.clone());
                 }
+                Event::OperationChanged { operation } => self.on_operation_changed(state, operation),
                 Event::NodeChanged { node } => self.on_node_changed(state, node.id()),
                 Event::ReservationChanged { reservation } => {
                     match reservation.retention().and_then(Retention::expiry) {
@@ -450,6 +451,17 @@ impl WorkQueue {
     fn set_deadline(&mut self, deployment: &Deployment) {
         if let Some(due) = deployment.due() {
             self.deadlines.set(due, deployment.id);
+        }
+    }
+
+    /// Queues the apps whose launches or stops may have waited for an operation, or with it.
+    fn on_operation_changed(&mut self, state: &State, operation: &model::Operation) {
+        if operation.has_waited || operation.kind.is_backup() {
+            self.due.extend(operation.subjects().filter_map(|subject| subject.app().cloned()));
+            if let Some(deployment) = operation.deployment().and_then(|id| state.deployment(id)) {
+                self.due.extend(deployment.changes.keys().cloned());
+                self.set_deadline(deployment);
+            }
         }
     }
 

@@ -163,6 +163,8 @@ pub fn decide(state: &State, app: &App, now: ClusterTime) -> Decision {
         apply_backoff(app, now, &mut decision);
         check_schedule(state, app, now, &mut decision);
     }
+    decision.stop.retain(|(id, reason)| !state.defers_stop(app, *id, *reason));
+    decision.moves.retain(|id| !state.defers_stop(app, *id, StopReason::Drained));
     if let Some(change) = state.change_of(app)
         && app.held.is_none()
     {

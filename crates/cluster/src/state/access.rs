@@ -11,6 +11,7 @@ use crate::state::format_version::PROJECT_PREVIEWS;
 use crate::state::services::Services;
 use crate::state::{Lookups, State};
 use imbl::OrdMap;
+use model::operation::OperationChange;
 use model::{
     App, AppId, Deployment, DeploymentId, GroupUpdate, Hash128, InstanceId, PathId, Role, SNAPSHOT_COMMAND, Token,
     VolumeChange,
@@ -60,6 +61,10 @@ impl State {
             active: self.active.iter().filter(|it| deployments.contains_key(*it)).copied().collect(),
             deployments,
             groups: groups.map(|(path, it)| (path.clone(), Arc::clone(it))).collect(),
+            operations: self
+                .operations()
+                .filter_map(|operation| Some((operation.id, Arc::new(operation.within(scope)?))))
+                .collect(),
             tombstones: filter_by_scope(scope, &self.tombstones),
             reservations: self
                 .reservations
@@ -214,6 +219,16 @@ impl State {
                     | VolumeChange::StepMove { app: id, .. } => app(id),
                 }
             }
+            Command::ChangeOperation { change } => match &**change {
+                OperationChange::BeginBackup(request) => vec![PathId::from(&request.app), request.name.clone()],
+                OperationChange::BeginVerification(request) => app(&request.app),
+                OperationChange::Cancel(id) => {
+                    self.operation(*id).and_then(|operation| operation.app()).map(app).unwrap_or_default()
+                }
+                OperationChange::Stored(_) | OperationChange::Finish { .. } | OperationChange::Discarded(_) => {
+                    vec![PathId::root()]
+                }
+            },
             Command::RecordExec { instance, .. } => {
                 self.instances.get(instance).map(|it| PathId::from(&it.app)).into_iter().collect()
             }
@@ -352,6 +367,9 @@ impl Event {
             Self::DeploymentEnded { deployment } => {
                 Some(Self::DeploymentEnded { deployment: of_deployment(deployment)? })
             }
+            Self::OperationChanged { operation } => {
+                Some(Self::OperationChanged { operation: Arc::new(operation.within(scope)?) })
+            }
             Self::ReservationChanged { reservation } => of_app(&reservation.app),
             Self::InstanceLaunched { instance }
             | Self::InstanceStopping { instance }
@@ -390,6 +408,7 @@ impl Command {
         match self {
             Self::Apply { request } if request.written_policies().next().is_some() => Role::Admin,
             Self::LogOut { .. } => Role::Viewer,
+            Self::ChangeOperation { change } if !change.is_for_users() => Role::Admin,
             Self::Mute { problem, .. } | Self::Unmute { problem } if problem.path().is_root() => Role::Operator,
             Self::PutApps { .. }
             | Self::ScaleApps { .. }
@@ -412,6 +431,7 @@ impl Command {
             | Self::PromoteCanaries { .. }
             | Self::Kill { .. }
             | Self::ChangeVolumes { .. }
+            | Self::ChangeOperation { .. }
             | Self::ResetBackoff { .. }
             | Self::SetMaintenance { .. }
             | Self::Mute { .. }

@@ -1,7 +1,7 @@
 //! Queries on canaries.
 
 use crate::state::State;
-use crate::state::format_version::CANARIES;
+use crate::state::format_version::{CANARIES, OPERATIONS};
 use model::{App, AppId, AppSpec, AppVersion, Canary, CanaryPolicy, ClusterTime, DeploymentId, PathId, Version};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,9 +24,9 @@ impl State {
 
     /// Returns the canaries that await a verdict. Those of paused deployments do not.
     pub fn observed_canaries(&self) -> impl Iterator<Item = ObservedCanary<'_>> {
-        self.active_deployments().filter(|it| it.paused.is_none()).flat_map(|deployment| {
+        self.active_deployments().filter(|it| it.paused.is_none()).flat_map(move |deployment| {
             deployment.changes.iter().filter_map(move |(app, change)| {
-                let canary = change.running_canary()?;
+                let canary = change.running_canary().filter(|_| !self.is_waiting(model::OperationKind::Canary, app))?;
                 Some(ObservedCanary { deployment: deployment.id, app, canary, since: canary.observed_since()? })
             })
         })
@@ -36,6 +36,16 @@ impl State {
     pub(crate) fn canary_policy(&self, spec: &AppSpec) -> Option<CanaryPolicy> {
         let policy = spec.canary_policy().filter(|_| self.supports(CANARIES) && spec.instances > 0)?;
         self.environment_of(&PathId::from(&spec.id)).is_none().then_some(policy)
+    }
+
+    /// Returns the version with which a sleeping app last served, if a canary can be compared with it. The deployment
+    /// wakes both versions.
+    pub(crate) fn sleeping_baseline<'a>(&self, app: &'a App, last: Option<Version>) -> Option<&'a Arc<AppVersion>> {
+        let last = app.versions.get(&last?).filter(|_| app.sleep.is_some() && self.supports(OPERATIONS))?;
+        let has_failed = app.origins.get(&last.configured).is_some_and(|origin| origin.failed.is_some());
+        let has_volumes = last.spec.is_resident() || last.spec.is_sharer();
+        (last.spec.run != app.current.spec.run && last.spec.instances > 0 && !has_failed && !has_volumes)
+            .then_some(last)
     }
 
     /// Returns the version that a canary of `spec` would be compared with: the one with the most healthy instances.

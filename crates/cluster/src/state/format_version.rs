@@ -239,6 +239,10 @@ const SHARED_VOLUMES: Capability = Capability(12);
 /// Adds the mutes of problems.
 const MUTES: u32 = 13;
 
+/// Long-running changes have records, and one table decides their conflicts. See `before_operations` for the rules
+/// without it.
+pub const OPERATIONS: Capability = Capability(13);
+
 /// Adds canaries.
 pub(crate) const CANARIES: Capability = Capability(12);
 
@@ -276,6 +280,7 @@ impl Command {
             Self::SetNodeDefaults { .. } => NODE_DEFAULTS,
             Self::Mute { .. } | Self::Unmute { .. } => MUTES,
             Self::Autoscale { .. } => AUTOSCALING,
+            Self::ChangeOperation { .. } => OPERATIONS,
             Self::ChangeSleep { .. } => SLEEP,
             Self::SetBreakerNodes { .. } => BREAKER_STATE,
             Self::RegisterGateway { .. }

@@ -2,6 +2,7 @@
 
 use super::State;
 use crate::state::instance_index::{InstanceIndexes, Kind, KindInstances};
+use crate::state::operations::index::OperationIndex;
 use crate::state::shared_volumes::SharerIndex;
 use crate::work;
 use imbl::{OrdMap, OrdSet};
@@ -19,6 +20,7 @@ pub(crate) struct Lookups {
     pub(crate) waking: OrdSet<AppId>,
     /// The apps that share each app's volumes.
     pub(crate) sharers: SharerIndex,
+    pub(crate) operations: OperationIndex,
     /// Lost nodes.
     pub(crate) lost: OrdSet<NodeId>,
     /// Nodes whose agents cannot update Consul.
@@ -61,6 +63,7 @@ impl Lookups {
                 .collect(),
             draining: state.nodes.values().filter(|it| it.drains()).map(|it| it.id().clone()).collect(),
             in_cooldown: state.nodes.values().filter(|it| has_cooldown(it)).map(|it| it.id().clone()).collect(),
+            operations: OperationIndex::of(state.operations.values().map(AsRef::as_ref)),
             ended: ended.collect(),
             deleted_apps: tombstones.collect(),
             locked: state.locks.values().map(|it| (it.path.clone(), it.id)).collect(),

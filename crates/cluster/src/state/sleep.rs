@@ -52,16 +52,13 @@ impl State {
         spec.sleep_after_ms().is_some()
             && !app.is_asleep()
             && !app.is_stopped()
-            && !self.is_busy(app)
+            && !self.must_stay_awake(app)
             && self.is_reachable_by_gateway(spec)
     }
 
     /// Returns whether something other than traffic keeps an app awake.
-    pub(crate) fn is_busy(&self, app: &App) -> bool {
-        app.deployment.is_some()
-            || app.run().is_some()
-            || app.running_import().is_some()
-            || app.running_move().is_some()
+    pub(crate) fn must_stay_awake(&self, app: &App) -> bool {
+        self.must_wait(model::OperationKind::Sleep, &app.id)
             || self.locks_over(&PathId::from(&app.id)).any(|it| it.pinned.is_none())
     }
 

@@ -5,7 +5,7 @@
 //! reconnects keeps its position under a new leader.
 
 use crate::state::State;
-use model::{ClusterTime, DeploymentId, LockId};
+use model::{ClusterTime, DeploymentId, LockId, OperationId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
@@ -26,6 +26,8 @@ pub enum Blocker {
     Deployment(DeploymentId),
     /// A user's lock.
     Lock(LockId),
+    /// An operation that refuses the change.
+    Operation(OperationId),
 }
 
 /// All waiters, each with its last known blockers.
@@ -39,6 +41,7 @@ impl Blocker {
     fn is_blocking(self, state: &State) -> bool {
         match self {
             Self::Deployment(id) => state.deployment(id).is_some_and(|it| it.is_active()),
+            Self::Operation(id) => state.operation(id).is_some_and(|operation| operation.is_active()),
             Self::Lock(id) => state.lock(id).is_some(),
         }
     }

@@ -52,12 +52,17 @@ impl fmt::Display for FailureCode {
 pub enum DeploymentFailure {
     /// One of its instances failed with [`FailureCode::SortOrder`].
     SortOrder,
+    /// A database of its release commands was given other data.
+    DatabaseRestored,
 }
 
 impl fmt::Display for DeploymentFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::SortOrder => f.write_str("a database refused an image with another sort order"),
+            Self::DatabaseRestored => {
+                f.write_str("a database that its release command uses was restored; deploy again")
+            }
         }
     }
 }

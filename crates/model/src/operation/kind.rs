@@ -1,5 +1,6 @@
 //! The kinds of operation.
 
+use super::Subject;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -87,6 +88,7 @@ impl OperationKind {
     /// Returns its name in sentences.
     pub const fn noun(self) -> &'static str {
         match self {
+            Self::Deploy => "deployment",
             Self::Rotation => "password rotation",
             Self::Release => "release command",
             Self::Restore => "automatic restore",
@@ -96,6 +98,15 @@ impl OperationKind {
             Self::Start => "instance start",
             Self::Job => "job run",
             _ => self.name(),
+        }
+    }
+
+    pub(super) fn describe(self, subject: &Subject) -> String {
+        match self {
+            Self::Import => format!("import into {subject}"),
+            Self::Release => format!("release command {subject}"),
+            Self::Verification => format!("verification of a snapshot of {subject}"),
+            _ => format!("{} of {subject}", self.noun()),
         }
     }
 

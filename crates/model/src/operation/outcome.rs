@@ -33,6 +33,10 @@ pub enum OperationFailure {
     /// An agent or an instance reported this error.
     Reported(String),
     Move(MoveFailure),
+    /// The request to its agent failed with this error, but may have arrived.
+    NotStarted(String),
+    /// A dump found no running instance.
+    NoInstance,
     /// Its agent no longer knows of it.
     Interrupted,
     TimedOut,
@@ -71,12 +75,13 @@ impl fmt::Display for OperationFailure {
         f.write_str(match self {
             Self::Deployment => "its deployment failed",
             Self::Job => "its job failed",
-            Self::Reported(error) => error.as_str(),
+            Self::NoInstance => "the dump command needs a running instance",
+            Self::Reported(error) | Self::NotStarted(error) => error.as_str(),
             Self::Move(failure) => return write!(f, "{failure}"),
             Self::Interrupted => "it was interrupted; its agent may have restarted",
             Self::TimedOut => "it did not finish before its deadline",
             Self::NodeLost => "its node was lost",
-            Self::NoLongerPossible => "the app's instances or volumes changed while it waited",
+            Self::NoLongerPossible => "the app's instances or volumes changed before it could start",
             Self::NotPromoted => "the standby did not take over",
             Self::ClusterRestored => "the cluster was restored from a backup",
         })

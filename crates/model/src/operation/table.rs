@@ -49,9 +49,9 @@ pub const fn decide(holder: OperationKind, newcomer: OperationKind) -> Decision 
         },
         // Neither a verdict nor a migration means anything while the database is being replaced.
         Canary | Release => match holder {
-            Import | Restore | Switchover | Failover => Decision::Wait,
-            Deploy | Rotation | Canary | Release | Move | Snapshot | Dump | Verification | Sleep | Wake | Drain
-            | Start | Job => Decision::Run,
+            Import | Restore | Move | Switchover | Failover => Decision::Wait,
+            Deploy | Rotation | Canary | Release | Snapshot | Dump | Verification | Sleep | Wake | Drain | Start
+            | Job => Decision::Run,
         },
         Import => match holder {
             Import | Restore | Move => Decision::Refuse,

@@ -1,6 +1,7 @@
 //! What an operation points to, and the commands for the kinds that have no other record.
 
 use super::OperationFailure;
+use crate::protocol::TakeSnapshotRequest;
 use crate::{
     AppId, DeploymentId, ImportOptions, ImportSource, InstanceId, NodeId, OperationId, PathId, SnapshotName, Timestamp,
 };
@@ -112,6 +113,13 @@ pub enum OperationChange {
 impl BackupRequest {
     pub fn snapshot(&self) -> SnapshotName {
         SnapshotName { name: self.name.clone(), taken: Some(self.at) }
+    }
+}
+
+impl From<&TakeSnapshotRequest> for BackupRequest {
+    fn from(take: &TakeSnapshotRequest) -> Self {
+        let TakeSnapshotRequest { at, instance, data_id, keep, due, .. } = *take;
+        Self { app: take.app.clone(), name: take.name.clone(), at, volume: data_id, instance, keep, due }
     }
 }
 

@@ -56,6 +56,9 @@ pub struct ClusterEvent {
     /// The related deployment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deployment: Option<String>,
+    /// The related operation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operation: Option<String>,
     /// The user who caused it. Absent for automatic events.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<String>,

@@ -77,5 +77,5 @@ impl Api {
 
 /// Returns whether the event may unblock a request.
 const fn may_unblock(event: &Event) -> bool {
-    matches!(event, Event::DeploymentEnded { .. } | Event::LockEnded { .. })
+    matches!(event, Event::DeploymentEnded { .. } | Event::LockEnded { .. } | Event::OperationChanged { .. })
 }

@@ -40,6 +40,7 @@ impl Applier<'_> {
     ) -> Result<(), Rejected> {
         let deployment = self.state.deployment(id).filter(|it| it.is_active() && it.paused.is_none());
         let canary = deployment.and_then(|it| it.changes.get(app)?.running_canary());
+        let canary = canary.filter(|_| !self.state.is_waiting(model::OperationKind::Canary, app));
         let is_current = |it: &&Canary| it.observed_since() == Some(since) && it.step == verdict.step;
         let policy = &canary.filter(is_current).ok_or(Rejected::NoChange)?.policy;
         let may_pass = self.now().since_ms(since) >= policy.interval_ms
@@ -132,7 +133,10 @@ impl Applier<'_> {
         let (Some(id), Some(canary)) = (app.deployment, self.state.running_canary(app)) else { return };
         if instance.run == app.current.run {
             // Before the first weight, the deadline decides, as in any update. A node's fault is not the version's.
-            if canary.had_traffic && !matches!(kind, TerminationKind::Vanished | TerminationKind::NotStarted) {
+            if canary.had_traffic
+                && !matches!(kind, TerminationKind::Vanished | TerminationKind::NotStarted)
+                && !self.state.excuses_canary_crash(&app.id)
+            {
                 self.crashed_canaries.insert(app.id.clone());
             }
         } else if let Some(baseline) = app.versions.get(&canary.baseline)
@@ -156,10 +160,19 @@ impl Applier<'_> {
 
     /// Starts the observations of a resumed deployment again.
     pub(super) fn resume_canaries(&mut self, deployment: &Deployment) {
-        let since = self.now();
-        for (app, _) in deployment.canaries().filter(|(_, it)| it.observed_since().is_some()) {
-            self.change_canary(deployment.id, app, |canary| canary.phase = CanaryPhase::Observing { since });
+        for (app, _) in deployment.canaries() {
+            self.restart_observation(deployment.id, app);
         }
+    }
+
+    /// Discards the requests that a canary's current step has counted so far.
+    pub(crate) fn restart_observation(&mut self, id: DeploymentId, app: &AppId) {
+        let now = self.now();
+        self.change_canary(id, app, |canary| {
+            if let CanaryPhase::Observing { since } = &mut canary.phase {
+                *since = now;
+            }
+        });
     }
 
     fn fail_canary(&mut self, id: DeploymentId, app: &AppId, phase: CanaryPhase, verdict: Option<CanaryVerdict>) {

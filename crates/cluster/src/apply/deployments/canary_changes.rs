@@ -3,7 +3,8 @@
 use crate::apply::Applier;
 use crate::apply::targets::{Target, Targets};
 use crate::command::Rejected;
-use model::{AppId, Canary, CanaryPhase, Change, Instance, StopReason, VersionFailure};
+use crate::state::format_version::OPERATIONS;
+use model::{AppId, AppSpec, Canary, CanaryPhase, Change, Instance, StopReason, VersionFailure};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -21,12 +22,34 @@ impl Applier<'_> {
         Ok(())
     }
 
+    /// Returns an app to its old version if it is stopped during a canary. Its next start would otherwise give all
+    /// traffic to a version that was never judged.
+    pub(super) fn revert_stopped_canaries(&self, targets: &mut Targets) {
+        if !self.state.supports(OPERATIONS) {
+            return;
+        }
+        for target in &mut targets.apps {
+            let Some(app) = self.state.live_app(target.app()) else { continue };
+            let canary = self.state.change_of(app).and_then(|change| change.canary.as_deref());
+            let unjudged = canary.filter(|canary| canary.is_running() || canary.phase == CanaryPhase::Pending);
+            let Some(baseline) = unjudged.and_then(|canary| app.versions.get(&canary.baseline)) else { continue };
+            let only_stops = matches!(target, Target::Scaled(_, 0))
+                || target.spec().is_some_and(|spec| spec.instances == 0 && spec.run == app.current.spec.run);
+            if only_stops {
+                *target = Target::Spec(Box::new(AppSpec { instances: 0, ..baseline.spec.clone() }), Some(baseline.run));
+                // Its release command has run before.
+                targets.jobs.incidental.insert(app.id.clone());
+            }
+        }
+    }
+
     /// Gives a canary to each change that would start new containers beside healthy old ones.
     pub(super) fn plan_canaries(&self, changes: &mut BTreeMap<AppId, Change>) {
         for (id, change) in changes.iter_mut().filter(|(_, it)| it.to.is_some()) {
             let Some(app) = self.state.live_app(id) else { continue };
             let Some(policy) = self.state.canary_policy(&app.current.spec) else { continue };
             let baseline = self.state.canary_baseline(app, &app.current.spec);
+            let baseline = baseline.or_else(|| self.state.sleeping_baseline(app, app.held.and_then(|held| held.at)));
             change.canary = baseline.map(|it| Arc::new(Canary::new(policy, app.current.version, it.version)));
         }
     }
@@ -34,8 +57,11 @@ impl Applier<'_> {
     /// Begins the canary of a change whose step has begun, or drops it if there is nothing to compare with any more.
     pub(super) fn begin_canary(&self, id: &AppId, change: &mut Change) {
         let Some(pending) = change.canary.take_if(|it| it.phase == CanaryPhase::Pending) else { return };
-        let Some(app) = self.state.live_app(id).filter(|it| !it.is_blocked() && it.desired_count() > 0) else { return };
-        let Some(baseline) = self.state.canary_baseline(app, &app.current.spec) else { return };
+        let Some(app) = self.state.live_app(id).filter(|app| !app.is_blocked()) else { return };
+        let serving = self.state.canary_baseline(app, &app.current.spec).filter(|_| app.desired_count() > 0);
+        let Some(baseline) = serving.or_else(|| self.state.sleeping_baseline(app, Some(pending.baseline))) else {
+            return;
+        };
         // A rollback or pause must not return to a version that was superseded before it ever ran.
         for version in [&mut change.from, &mut change.before] {
             if version.and_then(|it| app.versions.get(&it)).is_none_or(|it| it.run != baseline.run) {

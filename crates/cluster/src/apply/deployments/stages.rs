@@ -8,7 +8,7 @@ use super::takeover;
 use crate::apply::Applier;
 use crate::apply::targets::{Target, Targets};
 use crate::command::Rejected;
-use model::{AppId, ClusterTime, Deployment, DeploymentId, Environment, Outcome, VersionFailure};
+use model::{AppId, ClusterTime, Deployment, DeploymentId, Environment, OperationKind, Outcome, VersionFailure};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -31,16 +31,30 @@ struct Holders {
 
 impl Applier<'_> {
     /// Validates the targets and starts a deployment, unless another one locks its apps.
-    pub(crate) fn deploy(&mut self, mut targets: Targets, force: bool) -> Result<(), Rejected> {
+    pub(crate) fn deploy(&mut self, targets: Targets, force: bool) -> Result<(), Rejected> {
+        self.deploy_for(OperationKind::Deploy, targets, force)
+    }
+
+    /// Like [`Self::deploy`], for either kind of operation that is a deployment.
+    pub(crate) fn deploy_for(
+        &mut self,
+        kind: OperationKind,
+        mut targets: Targets,
+        force: bool,
+    ) -> Result<(), Rejected> {
+        self.revert_stopped_canaries(&mut targets);
         self.keep_stored_values(&mut targets);
         let effects = self.expand_targets(&mut targets)?;
         self.validate_targets(&targets, &effects.environments)?;
         if self.scale_canaries(&targets) {
             return Ok(());
         }
-        let holders = self.admit_deployment(&targets, force)?;
+        let holders = self.admit_deployment(kind, &targets, force)?;
         let inherited = self.inherit_from(&holders);
         let steps = self.order_targets(&targets, &inherited)?;
+        if force {
+            self.preempt_backups(kind, &targets);
+        }
         self.start_deployment(targets, effects, &holders, inherited, &steps);
         Ok(())
     }
@@ -112,7 +126,7 @@ impl Applier<'_> {
     }
 
     /// Decides whether the deployment may start now, given the work in progress.
-    fn admit_deployment(&self, targets: &Targets, force: bool) -> Result<Holders, Rejected> {
+    fn admit_deployment(&self, kind: OperationKind, targets: &Targets, force: bool) -> Result<Holders, Rejected> {
         let holder_of = |target: &Target| {
             let holder = self.state.apps.get(target.app())?.deployment?;
             (targets.cause.is_deploy_request() || self.is_change(target)).then_some(holder)
@@ -125,7 +139,8 @@ impl Applier<'_> {
         let observers: BTreeMap<DeploymentId, _> =
             others.filter_map(|id| Some((*id, self.min_live_ends(*id)?))).collect();
         let yields = |id: DeploymentId| {
-            observers.contains_key(&id)
+            !self.state.locks_out(id, kind)
+                || observers.contains_key(&id)
                 || taken_over.contains_key(&id)
                 || self.only_suspends(id)
                 || self.fixes_port_conflict(id, targets)
@@ -139,6 +154,17 @@ impl Applier<'_> {
             return Err(Rejected::TooManyDeployments { max });
         }
         Ok(Holders { all, taken_over, observers })
+    }
+
+    /// Ends the backups that a forced deployment would otherwise wait for.
+    fn preempt_backups(&mut self, kind: OperationKind, targets: &Targets) {
+        for target in &targets.apps {
+            if self.state.operations_of(target.app()).any(|operation| operation.kind.is_backup())
+                && self.is_change(target)
+            {
+                self.take_claims(kind, target.app());
+            }
+        }
     }
 
     /// Collects the holders' unfinished work.

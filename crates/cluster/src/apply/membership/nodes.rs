@@ -157,6 +157,7 @@ impl Applier<'_> {
             })
         });
         self.put_node_with_event(Node { cordon, ..Node::clone(&node) });
+        self.track_drain(id);
         Ok(())
     }
 

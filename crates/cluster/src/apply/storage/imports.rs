@@ -4,24 +4,18 @@ use crate::apply::Applier;
 use crate::command::Rejected;
 use crate::event::Event;
 use crate::node_loss;
+use crate::state::format_version::OPERATIONS;
+use model::operation::OperationOutcome;
 use model::{
     App, AppId, Baseline, Condition, Goal, Import, ImportOptions, ImportOutcome, ImportSource, Instance, InstanceId,
-    MoveFailure, MovePhase, PathId, Reservation, RetentionReason, StopReason, TerminationKind, VolumeRole,
+    MoveFailure, MovePhase, OperationKind, PathId, Reservation, RetentionReason, StopReason, TerminationKind,
+    VolumeRole,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl Applier<'_> {
-    pub(crate) fn check_no_import(app: &App) -> Result<(), Rejected> {
-        let id = &app.id;
-        match app.running_import() {
-            Some(_) => Err(Rejected::VolumeConflict(format!(
-                "an import into {id} is in progress; wait for it, or run `ekiden data cancel {id}`"
-            ))),
-            None => Ok(()),
-        }
-    }
-
+    /// Starts a user's import, or queues it behind the operations that still need the data.
     pub(crate) fn start_import(
         &mut self,
         id: &AppId,
@@ -30,17 +24,24 @@ impl Applier<'_> {
     ) -> Result<(), Rejected> {
         let app = self.live_app(id)?;
         self.check_lock(&PathId::from(id))?;
-        Self::check_no_import(&app)?;
-        Self::check_no_move(&app)?;
+        self.state.check_admissible(OperationKind::Import, id)?;
+        if !self.state.must_wait(OperationKind::Import, id) {
+            return self.load_import(id, source, options);
+        }
+        self.volumes_to_replace(&app, options)?;
+        self.queue_import(id, source, options);
+        Ok(())
+    }
+
+    fn volumes_to_replace(&self, app: &App, options: ImportOptions) -> Result<Vec<Arc<Reservation>>, Rejected> {
+        let id = &app.id;
         if !app.current.spec.is_resident() {
             return Err(Rejected::VolumeConflict(format!("{id} has no persistent volume")));
         }
-        // Replicas have the same data, so an import replaces them all.
-        let options = ImportOptions { volume: options.volume.filter(|_| app.replication.is_none()), ..options };
-        let is_chosen = |volume: InstanceId| options.volume.is_none_or(|it| it == volume);
-        let previous = self.state.active_volumes(&app).filter(|it| is_chosen(it.id));
+        let chosen = chosen_volume(app, options);
+        let previous = self.state.active_volumes(app).filter(|volume| chosen.is_none_or(|id| id == volume.id));
         let previous: Vec<Arc<Reservation>> = previous.map(Arc::clone).collect();
-        if let Some(volume) = options.volume
+        if let Some(volume) = chosen
             && previous.is_empty()
             && app.missing.iter().all(|it| it.id != volume)
         {
@@ -49,6 +50,19 @@ impl Applier<'_> {
         if !options.force {
             self.check_no_writer(&previous)?;
         }
+        Ok(previous)
+    }
+
+    /// Starts an import that has been admitted. It changes nothing if it fails.
+    pub(crate) fn load_import(
+        &mut self,
+        id: &AppId,
+        source: Option<ImportSource>,
+        options: ImportOptions,
+    ) -> Result<(), Rejected> {
+        let app = self.live_app(id)?;
+        let previous = self.volumes_to_replace(&app, options)?;
+        let is_chosen = |volume: InstanceId| chosen_volume(&app, options).is_none_or(|chosen| chosen == volume);
         self.change_app(id, |app| app.missing.iter_mut().for_each(|it| it.is_being_replaced = is_chosen(it.id)));
         for old in &previous {
             self.remember_disappearance(old);
@@ -83,8 +97,13 @@ impl Applier<'_> {
         if node_loss::due_volume(self.state, &app, self.now()).is_none_or(|due| due.id != volume) {
             return Err(Rejected::NoChange);
         }
-        self.abort_move(&id, MovePhase::Failed(MoveFailure::SourceReplaced));
-        self.start_import(&id, Some(source), ImportOptions { volume: Some(volume), force: true })?;
+        self.check_lock(&PathId::from(&id))?;
+        self.admit_now(OperationKind::Restore, &id)?;
+        if !self.state.supports(OPERATIONS) {
+            // There is no record to pre-empt.
+            self.abort_move(&id, MovePhase::Failed(MoveFailure::SourceReplaced));
+        }
+        self.load_import(&id, Some(source), ImportOptions { volume: Some(volume), force: true })?;
         self.change_app(&id, |app| app.import.iter_mut().for_each(|import| Arc::make_mut(import).is_automatic = true));
         Ok(())
     }
@@ -116,6 +135,10 @@ impl Applier<'_> {
     pub(crate) fn cancel_import(&mut self, id: &AppId) -> Result<(), Rejected> {
         let app = self.live_app(id)?;
         self.check_lock(&PathId::from(id))?;
+        if let Some(queued) = self.state.queued_import(id).map(|queued| queued.id) {
+            self.end_operation(queued, OperationOutcome::Cancelled);
+            return Ok(());
+        }
         if app.running_import().is_none() {
             return Err(Rejected::VolumeConflict(format!("no import into {id} is in progress")));
         }
@@ -219,6 +242,11 @@ impl Applier<'_> {
         self.change_app(id, App::reset_failures);
         self.event(Event::BackoffReset { app: id.clone() });
     }
+}
+
+/// Returns the only volume to replace. Replicas have the same data, so an import replaces them all.
+fn chosen_volume(app: &App, options: ImportOptions) -> Option<InstanceId> {
+    options.volume.filter(|_| app.replication.is_none())
 }
 
 /// The import's progress on one new volume.

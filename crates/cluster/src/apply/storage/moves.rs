@@ -4,8 +4,8 @@ use crate::apply::Applier;
 use crate::command::Rejected;
 use crate::state::State;
 use model::{
-    App, AppId, InstanceId, MoveFailure, MovePhase, MoveStep, NodeId, PathId, Reservation, RetentionReason, StopReason,
-    VolumeMove, VolumeRole,
+    App, AppId, InstanceId, MoveFailure, MovePhase, MoveStep, NodeId, OperationKind, PathId, Reservation,
+    RetentionReason, StopReason, VolumeMove, VolumeRole,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,16 +15,6 @@ fn conflict<T>(why: String) -> Result<T, Rejected> {
 }
 
 impl Applier<'_> {
-    pub(crate) fn check_no_move(app: &App) -> Result<(), Rejected> {
-        let id = &app.id;
-        match app.running_move() {
-            Some(_) => conflict(format!(
-                "a volume of {id} is being moved; wait for that, or run `ekiden volume move {id} --cancel`"
-            )),
-            None => Ok(()),
-        }
-    }
-
     /// Starts to move a volume, and the volumes that must be on the same node because an app mounts several of them.
     pub(crate) fn start_move(&mut self, volume: InstanceId, to: &NodeId) -> Result<(), Rejected> {
         let source = self.state.reservations.get(&volume).map(Arc::clone).ok_or(Rejected::NoVolume { volume })?;
@@ -96,7 +86,7 @@ impl Applier<'_> {
         let current = current.cloned().ok_or(Rejected::NoChange)?;
         let source = self.state.reservations.get(&current.source).map(Arc::clone).ok_or(Rejected::NoChange)?;
         match (step, &current.phase) {
-            (MoveStep::Stop, MovePhase::Copying) => {
+            (MoveStep::Stop, MovePhase::Copying) if !self.state.is_waiting(OperationKind::Move, id) => {
                 let user = self.state.volume_user(&source).map(Arc::clone);
                 let owes_restart = current.owes_restart || user.is_some();
                 if let Some(instance) = user {
@@ -215,8 +205,7 @@ impl State {
         let Some(app) = self.live_app(&source.app).filter(|_| source.is_attached()) else {
             return conflict(format!("volume {id} belongs to no app, and only an app's own volumes can be moved"));
         };
-        Applier::check_no_import(app)?;
-        Applier::check_no_move(app)?;
+        self.check_admissible(OperationKind::Move, &app.id)?;
         if source.unused || source.has_disappeared {
             return conflict(format!("volume {id} has no data to move; see `ekiden status {}`", app.id));
         }

@@ -7,8 +7,8 @@ use crate::event::Event;
 use crate::scheduling::replica_status;
 use crate::state::replicas::{is_up, successors};
 use model::{
-    App, AppId, Deployment, InstanceId, PathId, Promotion, PromotionCause, Replication, ReplicationPhase,
-    ReplicationStep, RetentionReason,
+    App, AppId, Deployment, InstanceId, OperationKind, PathId, Promotion, PromotionCause, Replication,
+    ReplicationPhase, ReplicationStep, RetentionReason,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -43,7 +43,9 @@ impl Applier<'_> {
                 next.joining.remove(&standby);
                 next.synchronous.remove(&standby);
             }
-            (ReplicationStep::Demote { to }, ReplicationPhase::Serving) if is_synchronous(to) => {
+            (ReplicationStep::Demote { to }, ReplicationPhase::Serving)
+                if is_synchronous(to) && !self.state.must_wait(OperationKind::Switchover, id) =>
+            {
                 next.phase = ReplicationPhase::Demoting { to };
             }
             (ReplicationStep::Resume, ReplicationPhase::Demoting { .. }) => next.phase = ReplicationPhase::Promoting,
@@ -89,11 +91,14 @@ impl Applier<'_> {
         let is_serving = current.phase == ReplicationPhase::Serving && is_up(self.state, &app, current.primary);
         if is_confirmed && current.primary == to {
             conflict(format!("the primary of {id} is already on {node}"))
-        } else if matches!(current.phase, ReplicationPhase::Demoting { .. }) {
-            conflict(format!("a switchover of {id} is in progress"))
+        } else if matches!(current.phase, ReplicationPhase::Demoting { .. })
+            && let Err(refusal) = self.state.check_admissible(OperationKind::Switchover, id)
+        {
+            Err(refusal)
         } else if !is_up(self.state, &app, to) {
             conflict(format!("the replica on {node} is not healthy; see `ekiden service replicas {id}`"))
         } else if is_serving && successors(self.state, &app, current).any(|successor| successor == to) {
+            self.take_claims(OperationKind::Switchover, id);
             self.step_replication(id, current.generation, ReplicationStep::Demote { to })
         } else if is_serving && current.synchronous.contains(&to) {
             conflict(format!("the standby on {node} is about to stop for an update, a drain or a move"))

@@ -5,8 +5,8 @@ use crate::apply::targets::{Target, Targets};
 use crate::command::Rejected;
 use crate::state::format_version::{MISSING_VOLUMES, SUPERSEDED_VOLUMES};
 use model::{
-    App, AppId, AppSpec, Deployment, InstanceId, MissingCause, NodeId, PathId, ReplicationPhase, Reservation,
-    Retention, RetentionReason, VolumeRole,
+    App, AppId, AppSpec, Deployment, InstanceId, MissingCause, NodeId, OperationKind, PathId, ReplicationPhase,
+    Reservation, Retention, RetentionReason, VolumeRole,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -37,8 +37,7 @@ impl Applier<'_> {
                 return conflict(format!("{id} is still being removed; try again when it is gone"));
             }
             Some(app) => {
-                Self::check_no_import(app)?;
-                Self::check_no_move(app)?;
+                self.admit_now(OperationKind::Import, id)?;
                 (app.current.spec.clone(), self.replaced_volumes(app, n_active, replace)?)
             }
             None => {
@@ -78,6 +77,7 @@ impl Applier<'_> {
             self.deploy(Targets::of(vec![Target::Spec(Box::new(spec), None)]), false)?;
         }
         for volume in taken {
+            self.take_claims(OperationKind::Import, &volume.app);
             self.stop_volume_user(&volume);
             self.await_volume(&volume.app, &volume, MissingCause::Moved { to: id.clone() });
         }
@@ -147,8 +147,7 @@ impl Applier<'_> {
         }
         if let Some(owner) = self.state.apps.get(app).filter(|_| volume.is_attached()) {
             self.check_lock(&PathId::from(app))?;
-            Self::check_no_import(owner)?;
-            Self::check_no_move(owner)?;
+            self.state.check_admissible(OperationKind::Import, app)?;
             // A renamed app takes its volume from the app that has the old ID.
             let is_awaited = self.state.live_app(to).is_some_and(|to| to.missing.iter().any(|it| it.id == id));
             if volume.is_active() && !is_awaited {

@@ -9,8 +9,8 @@ use crate::command::{Rejected, VolumeNotice};
 use crate::event::Event;
 use crate::state::format_version::VOLUMES;
 use model::{
-    App, AppId, Change, Environment, Goal, ImportOutcome, InstanceId, MovePhase, PathId, Reservation, Retention,
-    RetentionReason, StopReason, VolumeChange, VolumeRole,
+    App, AppId, Change, Environment, Goal, ImportOutcome, InstanceId, MovePhase, OperationKind, PathId, Reservation,
+    Retention, RetentionReason, StopReason, VolumeChange, VolumeRole,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -184,10 +184,11 @@ impl Applier<'_> {
         let app = &volume.app;
         self.check_lock(&PathId::from(app))?;
         if let Some(live) = self.state.live_app(app).filter(|_| volume.is_attached()) {
-            Self::check_no_import(live)?;
+            // Like a restore, this ends a move of the volume.
+            self.state.check_admissible(OperationKind::Restore, &live.id)?;
         }
         if let Some(live) = self.state.live_app(app).filter(|_| volume.role == VolumeRole::Incoming) {
-            Self::check_no_move(live)?;
+            self.state.check_admissible(OperationKind::Move, &live.id)?;
         }
         if self.state.is_volume_needed(&volume) {
             if let Some(sharer) = self.state.sharers_of(app).find(|sharer| sharer.desired_count() > 0) {

@@ -148,6 +148,15 @@ impl State {
         if wrong.is_empty() { Ok(found) } else { Err(wrong) }
     }
 
+    /// Returns the stored apps that a definition references.
+    pub(crate) fn referenced_apps(&self, spec: &AppSpec) -> Vec<AppId> {
+        let (scope, unchanged) = (self.scope(&spec.id), Changed::new());
+        let references = spec.run.named_services().into_iter().map(Reference::parse);
+        references
+            .filter_map(|reference| Some(self.referenced(spec, reference.path, &scope, &unchanged)?.id.clone()))
+            .collect()
+    }
+
     /// Finds the app that a reference names.
     fn referenced<'a>(&'a self, of: &AppSpec, path: &str, scope: &Scope, changed: &Changed<'a>) -> Option<&'a AppSpec> {
         let there = |it: PathId| {
