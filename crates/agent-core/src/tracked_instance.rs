@@ -458,7 +458,7 @@ impl TrackedInstance {
                 self.checks = Some(HealthChecker::new(&self.active_checks, now, &remembered, spread));
                 self.has_resumed_checks = self.container.is_none();
                 if self.is_health_in_doubt() {
-                    self.checks.iter_mut().for_each(HealthChecker::hurry);
+                    self.checks.iter_mut().for_each(HealthChecker::probe_eagerly);
                 }
                 self.ran = true;
                 // Diagnostics must be saved again after this run.
