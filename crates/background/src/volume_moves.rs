@@ -63,10 +63,10 @@ impl Task for VolumeMoveTask {
         self.driven.retain(|_, driver| !driver.is_finished());
         self.activities.lock().retain(|target, _| self.driven.contains_key(target));
         let Ok(state) = self.control.view(Freshness::Local).await else { return };
-        for (app, current) in state.apps().filter_map(|app| Some((app, app.running_move()?))) {
+        for (app, current) in state.running_moves() {
             self.driven.entry(current.target).or_insert_with(|| {
                 let (control, activities) = (Arc::clone(&self.control), self.activities.clone());
-                self.drivers.spawn(Driver { control, activities, app: app.id.clone(), target: current.target }.run())
+                self.drivers.spawn(Driver { control, activities, app: app.clone(), target: current.target }.run())
             });
         }
     }
@@ -90,13 +90,15 @@ impl Driver {
     async fn run(self) {
         let (mut attempts, mut generation) = (Attempts::default(), 0);
         while let Ok(state) = self.control.view(Freshness::Local).await
-            && let Some(app) = state.app(&self.app)
-            && let Some(current) = app.running_move().filter(|current| current.target == self.target).cloned()
+            && let Some(current) =
+                state.running_move(&self.app).filter(|current| current.target == self.target).cloned()
         {
             if std::mem::replace(&mut generation, current.generation) != generation {
                 attempts = Attempts::default();
             }
-            let Some(action) = volume_moves::next_action(&state, app, &attempts, self.control.moment()) else { return };
+            let Some(action) = volume_moves::next_action_of(&state, &self.app, &attempts, self.control.moment()) else {
+                return;
+            };
             drop(state);
             match action {
                 Action::Wait(reason) => {
@@ -151,7 +153,7 @@ impl Driver {
 
     async fn until_obsolete(&self, copy: &VolumeCopy) {
         while let Ok(state) = self.control.view(Freshness::Local).await {
-            let current = state.app(&self.app).and_then(|app| app.running_move());
+            let current = state.running_move(&self.app);
             let is_lost = |node| state.node(node).is_none_or(|node| node.is_lost());
             if current.is_none_or(|it| it.generation != copy.generation) || is_lost(&copy.from) || is_lost(&copy.to) {
                 return;

@@ -148,7 +148,7 @@ pub fn newer_copy<'a>(
             let retention = copy.retention()?;
             let has_same_data = match retention.reason {
                 RetentionReason::Moved => copy.data_id() == loss.data_id(),
-                RetentionReason::Replaced => matches!(loss, Loss::Disappeared(_)) && copy.id > loss.volume(),
+                RetentionReason::Replaced => matches!(loss, Loss::Disappeared(_)) && copy.data_id() > loss.data_id(),
                 _ => false,
             };
             (has_same_data && !state.node(&copy.node)?.is_lost()).then_some((copy.as_ref(), retention.since))

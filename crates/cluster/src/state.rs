@@ -96,6 +96,9 @@ pub struct State {
     #[serde(rename = "graves")]
     pub(crate) tombstones: OrdMap<AppId, OrdMap<Version, Arc<Tombstone>>>,
     pub(crate) reservations: OrdMap<InstanceId, Arc<Reservation>>,
+    /// The latest move of each app's volumes, if that is of a retained one.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub(crate) retained_moves: OrdMap<AppId, Arc<model::VolumeMove>>,
     pub(crate) settings: Settings,
     /// Reference counts of the service ports in desired versions.
     pub(crate) service_ports: OrdMap<u16, u32>,
@@ -234,6 +237,7 @@ impl PartialEq for State {
             && self.mutes == other.mutes
             && self.costs == other.costs
             && self.node_defaults == other.node_defaults
+            && self.retained_moves == other.retained_moves
             && (&self.restore, &self.changed_secrets) == (&other.restore, &other.changed_secrets)
             && (&self.gateways, &self.approved_edges) == (&other.gateways, &other.approved_edges)
             && (&self.tokens, &self.secrets, &self.run_policies) == (&other.tokens, &other.secrets, &other.run_policies)

@@ -8,7 +8,8 @@ use crate::scheduling::place::{Colocated, PlacementRules};
 use crate::state::State;
 use crate::state::replicas::successors;
 use model::{
-    App, ClusterTime, InstanceId, MoveFailure, MovePhase, MoveStep, Node, NodeId, NodeStatus, Reservation, VolumeMove,
+    App, AppId, ClusterTime, InstanceId, MoveFailure, MovePhase, MoveStep, Node, NodeId, NodeStatus, Reservation,
+    VolumeMove,
 };
 use std::collections::BTreeSet;
 
@@ -67,7 +68,25 @@ impl Attempts {
 
 /// Returns the next action for the app's move, or `None` if it has no running one.
 pub fn next_action(state: &State, app: &App, attempts: &Attempts, now: ClusterTime) -> Option<Action> {
-    let current = app.running_move()?;
+    action(state, Some(app), app.running_move()?, attempts, now)
+}
+
+/// The same for any volume that an app has or had.
+pub fn next_action_of(state: &State, id: &AppId, attempts: &Attempts, now: ClusterTime) -> Option<Action> {
+    match state.running_retained_move(id) {
+        Some(current) => action(state, None, current, attempts, now),
+        None => next_action(state, state.app(id)?, attempts, now),
+    }
+}
+
+/// `app` is `None` for a retained volume.
+fn action(
+    state: &State,
+    app: Option<&App>,
+    current: &VolumeMove,
+    attempts: &Attempts,
+    now: ClusterTime,
+) -> Option<Action> {
     let source = state.reservation(current.source)?;
     let (from, to) = (state.node(&source.node)?, state.node(&state.reservation(current.target)?.node)?);
     let is_final = current.phase == MovePhase::Finishing;
@@ -88,14 +107,14 @@ pub fn next_action(state: &State, app: &App, attempts: &Attempts, now: ClusterTi
     if let Some(sharer) = state.sharing_instances(source).next().filter(|_| is_final) {
         return Some(Action::Wait(format!("stopping {}, which shares the volume", sharer.app)));
     }
-    if let Some(reason) = reason_not_to_stop(state, app, source, to).filter(|_| !is_final) {
+    if let Some(reason) = app.and_then(|app| reason_not_to_stop(state, app, source, to)).filter(|_| !is_final) {
         return Some(Action::Wait(reason));
     }
     let has_copied = if is_final { !attempts.passes.is_empty() } else { attempts.has_converged() };
     if !has_copied {
         return Some(Action::Copy { from: from.id().clone(), to: to.id().clone(), is_final });
     }
-    match obstacle(state, app, source, to, now) {
+    match app.and_then(|app| obstacle(state, app, source, to, now)) {
         Some(reason) => fail(MoveFailure::NoRoom(reason)),
         None => Some(Action::Submit(if is_final { MoveStep::Switch } else { MoveStep::Stop })),
     }
@@ -146,6 +165,9 @@ pub fn choose_target(
     now: ClusterTime,
 ) -> Result<NodeId, Rejected> {
     state.check_movable(source)?;
+    if source.retention().is_some() {
+        return choose_storage(state, source, wanted);
+    }
     let (id, after) = (&source.app, without_user(state, source));
     let app = after.app(id).ok_or_else(|| Rejected::NoApp { app: id.clone() })?;
     let (rules, colocated) = (PlacementRules::alone(&after, app, now), Colocated::of(&after, id, now));
@@ -175,4 +197,17 @@ pub fn choose_target(
     let example = closest.and_then(|node| check(node.id()).err());
     let example = example.map_or_else(|| "the cluster has only one".to_owned(), |rejected| rejected.to_string());
     Err(Rejected::VolumeConflict(format!("no other node can take the volume of {id}: {example}")))
+}
+
+/// Returns the node for a retained volume: `wanted`, or else the one with the most unreserved disk space.
+fn choose_storage(state: &State, source: &Reservation, wanted: Option<&NodeId>) -> Result<NodeId, Rejected> {
+    let failed = state.latest_move(&source.app).filter(|last| matches!(last.phase, MovePhase::Failed(_)));
+    let best = state.nodes().filter(|node| *node.id() != source.node).max_by_key(|node| {
+        let is_untried = failed.is_none_or(|last| last.to != *node.id());
+        (state.check_move_target(source, node.id()).is_ok(), is_untried, node.free().disk_bytes)
+    });
+    let node = wanted.or_else(|| best.map(|node| node.id())).ok_or_else(|| {
+        Rejected::VolumeConflict(format!("no other node can take volume {}: the cluster has only one", source.id))
+    })?;
+    state.check_move_target(source, node).map(|()| node.clone())
 }

@@ -36,7 +36,7 @@ pub fn volume(
         RetentionReason::NodeLost => "node-lost",
         RetentionReason::ForcedSwitchover => "forced-switchover",
     });
-    let outgoing = app.and_then(|app| app.running_move()).filter(|current| current.source == it.id);
+    let outgoing = state.running_move(&it.app).filter(|current| current.source == it.id);
     let pending_sharers: Vec<String> = state.pending_sharers(it).iter().map(ToString::to_string).collect();
     let healthy = app.is_some_and(|app| match state.volume_user(it) {
         Some(instance) => app.is_instance_healthy(instance) && !state.is_unreachable(instance),

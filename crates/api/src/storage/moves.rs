@@ -38,8 +38,10 @@ pub(crate) async fn cancel(api: &Api, request: &Request) -> Result<Response, Err
 
 async fn latest(api: &Api, id: &AppId) -> Result<v3::VolumeMove, Error> {
     let state = api.state().await?;
-    let latest = state.live_app(id).ok_or_else(|| Error::no_app(id))?.volume_move.as_deref();
-    let latest = latest.ok_or_else(|| Error::NotFound(Missing::Other, format!("no volume of {id} has been moved")))?;
+    let latest = state.latest_move(id).ok_or_else(|| match state.live_app(id) {
+        Some(_) => Error::NotFound(Missing::Other, format!("no volume of {id} has been moved")),
+        None => Error::no_app(id),
+    })?;
     let mut rendered = render::volume_move(id, latest);
     match api.moves.of(latest).filter(|_| latest.is_running()) {
         Some(Activity::Waiting(reason)) => rendered.waiting = Some(reason),

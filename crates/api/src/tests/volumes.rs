@@ -202,6 +202,7 @@ async fn recovery_leads_back_to_the_newer_volume_after_a_vanished_one_was_restor
         ),
     );
     assert_eq!(steps().await[0]["command"], format!("ekiden volume restore {}", newer.as_str().unwrap()));
+    assert_eq!(volumes(&world).await[0]["fault"], "missing");
     assert_eq!(restore(newer).await.status, 200);
     world.fake.settle();
     assert_eq!((steps().await, &volumes(&world).await[1]["healthy"]), (json!([]), &json!(true)));

@@ -10,6 +10,7 @@ mod removed_copies;
 mod replica_volumes;
 mod replicas;
 mod resizing;
+mod retained_moves;
 mod sharers;
 mod sharing_rules;
 mod surviving_sharers;

@@ -66,6 +66,7 @@ impl State {
                 .filter_map(|operation| Some((operation.id, Arc::new(operation.within(scope)?))))
                 .collect(),
             tombstones: filter_by_scope(scope, &self.tombstones),
+            retained_moves: filter_by_scope(scope, &self.retained_moves),
             reservations: self
                 .reservations
                 .iter()

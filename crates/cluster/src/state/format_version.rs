@@ -206,6 +206,9 @@ pub(crate) const DROPPED_SETTINGS: Capability = Capability(12);
 /// Volumes can be moved, resized and added, and the leader replaces one whose node stays lost.
 pub(crate) const VOLUME_MOVES: Capability = Capability(12);
 
+/// Retained volumes can be moved.
+pub(crate) const RETAINED_MOVES: Capability = Capability(13);
+
 /// A restore marks the volumes that stay retained, so that repeating it changes nothing.
 pub(crate) const SUPERSEDED_VOLUMES: Capability = Capability(13);
 

@@ -3,7 +3,7 @@
 use crate::state::State;
 use crate::state::format_version::VOLUMES;
 use model::protocol::ReplicaStart;
-use model::{App, AppSpec, Instance, InstanceId, NodeId, PathId, Reservation, VolumeRole};
+use model::{App, AppId, AppSpec, Instance, InstanceId, NodeId, PathId, Reservation, VolumeMove, VolumeRole};
 use std::sync::Arc;
 
 impl State {
@@ -15,6 +15,25 @@ impl State {
     /// The volumes of an app's desired instances, oldest first.
     pub fn active_volumes<'a>(&'a self, app: &'a App) -> impl Iterator<Item = &'a Arc<Reservation>> {
         self.volumes_of(app).filter(|it| it.is_active())
+    }
+
+    /// The latest move of a volume that an app has or had. They move one at a time.
+    pub fn latest_move(&self, app: &AppId) -> Option<&VolumeMove> {
+        self.retained_moves.get(app).or_else(|| self.apps.get(app)?.volume_move.as_ref()).map(AsRef::as_ref)
+    }
+
+    /// The running move of a volume that an app has or had.
+    pub fn running_move(&self, app: &AppId) -> Option<&VolumeMove> {
+        self.latest_move(app).filter(|latest| latest.is_running())
+    }
+
+    pub fn running_retained_move(&self, app: &AppId) -> Option<&VolumeMove> {
+        self.retained_moves.get(app).map(AsRef::as_ref).filter(|latest| latest.is_running())
+    }
+
+    pub fn running_moves(&self) -> impl Iterator<Item = (&AppId, &VolumeMove)> {
+        let own = self.apps().filter_map(|app| Some((&app.id, app.running_move()?)));
+        own.chain(self.retained_moves.keys().filter_map(|app| Some((app, self.running_retained_move(app)?))))
     }
 
     /// The nodes that have a replica of a replicated service, or are receiving one. None for other apps.

@@ -72,6 +72,8 @@ pub enum MoveFailure {
     SourceReplaced,
     /// The cluster was restored from a backup.
     ClusterRestored,
+    /// The retained source was restored or destroyed, or its copy was destroyed.
+    NoLongerRetained,
 }
 
 impl fmt::Display for MoveFailure {
@@ -82,6 +84,7 @@ impl fmt::Display for MoveFailure {
             Self::Interrupted => f.write_str("the last copy was interrupted repeatedly"),
             Self::NodeRemoved => f.write_str("one of its nodes was removed"),
             Self::SourceReplaced => f.write_str("the app no longer uses the volume"),
+            Self::NoLongerRetained => f.write_str("the volume was restored or destroyed meanwhile"),
             Self::ClusterRestored => f.write_str("the cluster was restored from a backup"),
         }
     }

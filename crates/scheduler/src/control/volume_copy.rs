@@ -34,7 +34,7 @@ impl Control {
     /// Returns the images that the app needs on its new node. A forced pull is not repeated while the app is down.
     fn images_for(&self, copy: &VolumeCopy) -> Option<PullRequest> {
         let state = self.local();
-        let mut request = state.pull_request(&copy.app)?;
+        let mut request = state.pull_request(&copy.app).filter(|_| state.running_retained_move(&copy.app).is_none())?;
         request.login = self.hub().vault().registry_credentials(&state.app(&copy.app)?.target_version()?.spec, &state);
         for image in &mut request.images {
             image.force_pull &= !copy.is_final;

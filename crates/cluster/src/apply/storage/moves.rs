@@ -3,6 +3,7 @@
 use crate::apply::Applier;
 use crate::command::Rejected;
 use crate::state::State;
+use crate::state::format_version::RETAINED_MOVES;
 use model::{
     App, AppId, InstanceId, MoveFailure, MovePhase, MoveStep, NodeId, OperationKind, PathId, Reservation,
     RetentionReason, StopReason, VolumeMove, VolumeRole,
@@ -19,6 +20,9 @@ impl Applier<'_> {
     pub(crate) fn start_move(&mut self, volume: InstanceId, to: &NodeId) -> Result<(), Rejected> {
         let source = self.state.reservations.get(&volume).map(Arc::clone).ok_or(Rejected::NoVolume { volume })?;
         self.start_copy(&source, to)?;
+        if source.retention().is_some() {
+            return Ok(());
+        }
         let others = self.state.colocated_volumes(&source.app).into_iter().filter(|other| other.node != *to);
         for other in others.map(Arc::clone).collect::<Vec<Arc<Reservation>>>() {
             if other.unused && !self.state.is_mounted(&other) {
@@ -36,7 +40,8 @@ impl Applier<'_> {
         self.check_lock(&PathId::from(&source.app))?;
         self.state.check_movable(source)?;
         self.state.check_move_target(source, to)?;
-        let previous = self.live_app(&source.app)?.volume_move.filter(|previous| previous.source == volume);
+        let previous = self.state.app(&source.app).and_then(|app| app.volume_move.clone());
+        let previous = previous.filter(|previous| previous.source == volume);
 
         let ordinal = self.next_ordinal();
         let target = InstanceId::derive(self.state.cluster, self.state.index, ordinal);
@@ -53,7 +58,7 @@ impl Applier<'_> {
             first_id: Some(source.data_id()),
             ..source.clone()
         });
-        self.reserve_disk(target, source.disk_bytes);
+        self.reserve_disk(target, bytes_to_copy(source));
         let volume_move = VolumeMove {
             source: volume,
             target,
@@ -66,12 +71,21 @@ impl Applier<'_> {
             owes_restart: previous.as_ref().is_some_and(|previous| previous.owes_restart),
             stopped_sharers: previous.map(|previous| previous.stopped_sharers.clone()).unwrap_or_default(),
         };
-        self.put_move(&source.app, volume_move);
+        if source.retention().is_some() {
+            self.put_retained_move(&source.app, volume_move);
+        } else {
+            self.state.retained_moves.remove(&source.app);
+            self.put_move(&source.app, volume_move);
+        }
         Ok(())
     }
 
     pub(crate) fn cancel_move(&mut self, id: &AppId) -> Result<(), Rejected> {
         self.check_lock(&PathId::from(id))?;
+        if self.state.running_retained_move(id).is_some() {
+            self.enter_retained_phase(id, MovePhase::Cancelled);
+            return Ok(());
+        }
         if self.live_app(id)?.running_move().is_none() {
             return conflict(format!("no volume of {id} is being moved"));
         }
@@ -190,11 +204,16 @@ impl State {
     /// Fails the volume moves that were running when the restored backup was taken. One may have finished since, so
     /// its copy is left on its node. The agent reports the copy if the app has used it.
     pub(crate) fn forget_moves(&mut self) {
-        let running = self.apps().filter_map(|app| Some((app.id.clone(), app.running_move()?.clone())));
+        let running = self.running_moves().map(|(app, current)| (app.clone(), current.clone()));
         for (id, current) in running.collect::<Vec<_>>() {
             self.change_directly(|applier| {
                 applier.forget_reservation(current.target);
-                applier.enter_phase(&id, current, MovePhase::Failed(MoveFailure::ClusterRestored));
+                let failed = MovePhase::Failed(MoveFailure::ClusterRestored);
+                if applier.state.running_retained_move(&id).is_some() {
+                    applier.enter_retained_phase(&id, failed);
+                } else {
+                    applier.enter_phase(&id, current, failed);
+                }
             });
         }
     }
@@ -202,18 +221,25 @@ impl State {
     /// Checks that a volume can be moved now.
     pub fn check_movable(&self, source: &Reservation) -> Result<(), Rejected> {
         let (id, node) = (source.id, &source.node);
-        let Some(app) = self.live_app(&source.app).filter(|_| source.is_attached()) else {
-            return conflict(format!("volume {id} belongs to no app, and only an app's own volumes can be moved"));
-        };
-        self.check_admissible(OperationKind::Move, &app.id)?;
+        if source.retention().is_none() || !self.supports(RETAINED_MOVES) {
+            let Some(app) = self.live_app(&source.app).filter(|_| source.is_attached()) else {
+                return conflict(format!("volume {id} belongs to no app, and only an app's own volumes can be moved"));
+            };
+            self.check_admissible(OperationKind::Move, &app.id)?;
+        }
+        let app = &source.app;
+        if self.running_move(app).is_some() {
+            return conflict(format!(
+                "a volume of {app} is being moved; wait for that, or run `ekiden volume move {app} --cancel`"
+            ));
+        }
         if source.unused || source.has_disappeared {
-            return conflict(format!("volume {id} has no data to move; see `ekiden status {}`", app.id));
+            return conflict(format!("volume {id} has no data to move; see `ekiden status {app}`"));
         }
         match self.node(node) {
             Some(node) if node.is_lost() => conflict(format!(
-                "volume {id} is on node {}, which is lost; bring the node back, or see `ekiden status {}`",
-                node.id(),
-                app.id
+                "volume {id} is on node {}, which is lost; bring the node back, or see `ekiden status {app}`",
+                node.id()
             )),
             Some(node) if node.description.copies_volumes() => Ok(()),
             _ => conflict(format!("the agent on {node} is too old to move volumes; upgrade it first")),
@@ -223,10 +249,12 @@ impl State {
     /// Checks that a node can receive a volume.
     pub fn check_move_target(&self, source: &Reservation, to: &NodeId) -> Result<(), Rejected> {
         let node = self.node(to).ok_or_else(|| Rejected::NoNode { node: to.clone() })?;
-        let (free, needed) = (node.free().disk_bytes, source.disk_bytes);
+        let (free, needed) = (node.free().disk_bytes, bytes_to_copy(source));
         if source.node == *to {
             conflict(format!("volume {} is already on node {to}", source.id))
-        } else if self.live_app(&source.app).is_some_and(|app| self.replica_nodes(app).any(|taken| taken == to)) {
+        } else if source.is_attached()
+            && self.live_app(&source.app).is_some_and(|app| self.replica_nodes(app).any(|taken| taken == to))
+        {
             conflict(format!("node {to} already has a replica of {}", source.app))
         } else if node.is_lost() {
             conflict(format!("node {to} is lost"))
@@ -241,4 +269,9 @@ impl State {
             Ok(())
         }
     }
+}
+
+/// Returns the disk space that the copy of a volume reserves. A retained volume itself reserves none.
+fn bytes_to_copy(source: &Reservation) -> u64 {
+    source.retention().map_or(source.disk_bytes, |retention| retention.definition.volume_bytes())
 }

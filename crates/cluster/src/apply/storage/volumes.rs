@@ -37,6 +37,9 @@ impl Applier<'_> {
             VolumeChange::ReplaceLost { volume, source } => self.replace_lost(volume, source),
             VolumeChange::Move { volume, to } => self.start_move(volume, &to),
             VolumeChange::CancelMove { app } => self.cancel_move(&app),
+            VolumeChange::StepMove { app, generation, step } if self.state.running_retained_move(&app).is_some() => {
+                self.step_retained_move(&app, generation, step)
+            }
             VolumeChange::StepMove { app, generation, step } => self.step_move(&app, generation, step),
             VolumeChange::Switchover { app, to, force } => self.switch_over(&app, to, force),
             VolumeChange::StepReplication { app, generation, step } => self.step_replication(&app, generation, step),
@@ -61,6 +64,7 @@ impl Applier<'_> {
             self.update_move(&app);
             self.resize_volumes(&app);
         }
+        self.update_retained_moves();
         self.stop_sharers_of_retired_volumes();
     }
 

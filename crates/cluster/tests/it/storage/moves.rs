@@ -4,7 +4,7 @@ use crate::storage::volumes::{assert_conflict, change, database, in_use, reserve
 use crate::support::*;
 use cluster::dry_run::consolidation::{Options, consolidate};
 use cluster::state::format_version::FORMAT_VERSION;
-use cluster::volume_moves::{Action, Attempts, Pass, choose_target, next_action};
+use cluster::volume_moves::{Action, Attempts, Pass, choose_target, next_action, next_action_of};
 use cluster::*;
 use std::collections::BTreeMap;
 
@@ -296,4 +296,75 @@ fn no_write_is_lost_in_any_order_of_steps_and_faults() {
         }
     }
     assert!(n_switches > 100, "{n_switches}");
+}
+
+/// A cluster that is copying the volume of the removed app `/db` to `n2`.
+fn copying_retained() -> (Cluster, VolumeMove) {
+    let mut cluster = running(database(1));
+    cluster.submit(Command::RemoveApp { app: id(DB), force: false }).unwrap();
+    cluster.settle();
+    cordon(&mut cluster, "n3");
+    let source = retained(&cluster)[0];
+    let to = choose_target(&cluster.state, cluster.state.reservation(source).unwrap(), None, cluster.state.moment());
+    start(&mut cluster, source, to.unwrap().as_str()).unwrap();
+    let started = cluster.state.running_move(&id(DB)).unwrap().clone();
+    (cluster, started)
+}
+
+fn finish_retained(cluster: &mut Cluster) {
+    let attempts = after_passes(&[(0, 0)]);
+    while let Some(action) = next_action_of(&cluster.state, &id(DB), &attempts, cluster.state.moment()) {
+        let Action::Submit(step) = action else { panic!("{action:?}") };
+        let generation = cluster.state.running_move(&id(DB)).unwrap().generation;
+        change(cluster, VolumeChange::StepMove { app: id(DB), generation, step }).unwrap();
+    }
+}
+
+#[test]
+fn retained_volume_keeps_its_retention_and_is_restored_on_its_new_node() {
+    let (mut cluster, VolumeMove { source, target, .. }) = copying_retained();
+    let retention = |cluster: &Cluster, volume| cluster.state.reservation(volume).unwrap().retention().cloned();
+    let before = retention(&cluster, source);
+    assert_conflict(start(&mut cluster, source, "n2"), "--cancel");
+    finish_retained(&mut cluster);
+    assert_eq!((retention(&cluster, target), reserved_mib(&cluster)), (before, 0));
+    assert_eq!(retention(&cluster, source).unwrap().reason, RetentionReason::Moved);
+
+    cluster.submit(Command::MarkLost { node: NodeId::new("n1") }).unwrap();
+    cluster.submit(Command::RemoveNode { node: NodeId::new("n1") }).unwrap();
+    restore(&mut cluster, &[target]).unwrap();
+    cluster.settle();
+    assert_eq!((in_use(&cluster), cluster.state.data_id(target)), (vec![target], source));
+}
+
+#[test]
+fn app_that_waits_for_a_retained_volume_waits_for_its_copy() {
+    let (mut cluster, started) = copying_retained();
+    let mut resized = database(1);
+    let Volume::Persistent(volume) = &mut resized.run.volumes[0] else { unreachable!() };
+    volume.size_mib = 200;
+    cluster.put(resized).unwrap();
+    assert!(cluster.state.is_awaited(started.source));
+    finish_retained(&mut cluster);
+    assert!(cluster.state.is_awaited(started.target) && !cluster.state.is_awaited(started.source));
+}
+
+#[test]
+fn copy_of_a_retained_volume_is_dropped_whatever_ends_its_move() {
+    let endings: [fn(&mut Cluster, InstanceId); 5] = [
+        |cluster, source| drop(restore(cluster, &[source]).unwrap()),
+        |cluster, volume| drop(change(cluster, VolumeChange::Remove { volume }).unwrap()),
+        |cluster, _| drop(change(cluster, VolumeChange::CancelMove { app: id(DB) }).unwrap()),
+        |cluster, _| cluster.wait(8 * 24 * 3_600_000),
+        |cluster, _| {
+            cluster.submit(Command::MarkLost { node: NodeId::new("n2") }).unwrap();
+            cluster.submit(Command::RemoveNode { node: NodeId::new("n2") }).unwrap();
+        },
+    ];
+    for end in endings {
+        let (mut cluster, started) = copying_retained();
+        end(&mut cluster, started.source);
+        assert_eq!(cluster.state.running_moves().count(), 0);
+        assert!(cluster.state.reservation(started.target).is_none_or(|copy| copy.pending_removal));
+    }
 }

@@ -32,7 +32,8 @@ pub struct Retire {
 }
 
 const AFTER_HELP: &str = "\
-Instances and volumes move to other nodes. If the host runs a server, another node gets one first. Docker stays \
+Instances and volumes, including retained ones, move to other nodes. \
+If the host runs a server, another node gets one first. Docker stays \
 installed, and old volumes, snapshots and backups stay on the host. If the command fails or you interrupt \
 it, run it again. For a host that is gone, use `ekiden node remove`.";
 
@@ -42,7 +43,6 @@ impl Retire {
         let inventory = Inventory::fetch(session).await?;
         let machine = inventory.machine(&self.name)?;
         let successor = successor(&inventory, &machine)?;
-        check_volumes(&self.volumes(session).await?, moving::is_movable)?;
         let host = Host::survey(session, &self.access.target(&machine)?).await.map_err(|error| {
             host::unchanged(error).detail(format!("if the host is gone, run `ekiden node remove {}`", self.name))
         })?;
@@ -69,7 +69,7 @@ impl Retire {
         let retired = async {
             let stays = format!("`ekiden node uncordon {}` keeps the node instead", self.name);
             drain.carry_out(session).await.map_err(|error| error.detail(stays))?;
-            check_volumes(&self.volumes(session).await?, |_| false)?;
+            check_volumes(&self.volumes(session).await?)?;
             if let Some((server, seed)) = &promotion {
                 context::update_servers(session, &[server.url()], &[])?;
                 setup::add_server(session, server, seed).await?;
@@ -188,14 +188,13 @@ fn successor(inventory: &Inventory, machine: &Machine) -> Result<Option<Machine>
 }
 
 /// Fails if a volume that the cluster could still restore would be lost with the node.
-fn check_volumes(volumes: &[StoredVolume], will_move: impl Fn(&StoredVolume) -> bool) -> Result<()> {
-    let is_copy = |it: &StoredVolume| it.status == "destroying" || it.reason.as_deref() == Some("moved");
-    let mut staying = volumes.iter().filter(|it| !is_copy(it) && !will_move(it)).peekable();
+fn check_volumes(volumes: &[StoredVolume]) -> Result<()> {
+    let mut staying =
+        volumes.iter().filter(|volume| moving::must_leave(volume) || volume.status == "incoming").peekable();
     let Some(node) = staying.peek().map(|it| &it.node) else { return Ok(()) };
     let error = Error::new(Kind::Locked, format!("{node} has volumes that exist on no other node"));
     let lines = staying.map(|it| format!("{}  {}  {}", volume::short(&it.id), it.app, it.status));
-    let error =
-        lines.fold(error, Error::detail).detail("`ekiden volume restore ID` replaces an app's current data with one");
+    let error = lines.fold(error, Error::detail).detail("`ekiden volume move ID` moves one to another node");
     Err(error.hint("see `ekiden volume list`; `ekiden volume remove ID` destroys a volume that you no longer need"))
 }
 
@@ -266,11 +265,10 @@ mod tests {
         let volume = |status: &str, reason: Option<&str>| {
             [StoredVolume { status: status.to_owned(), reason: reason.map(str::to_owned), ..StoredVolume::default() }]
         };
-        assert!(check_volumes(&volume("retained", Some("moved")), |_| false).is_ok());
-        assert!(check_volumes(&volume("in-use", None), moving::is_movable).is_ok());
-        assert!(check_volumes(&volume("in-use", None), |_| false).is_err());
+        assert!(check_volumes(&volume("retained", Some("moved"))).is_ok());
+        assert!(check_volumes(&volume("in-use", None)).is_err());
         for reason in ["app-removed", "replaced", "cluster-restore", "forced-switchover"] {
-            assert!(check_volumes(&volume("retained", Some(reason)), moving::is_movable).is_err(), "{reason}");
+            assert!(check_volumes(&volume("retained", Some(reason))).is_err(), "{reason}");
         }
     }
 }

@@ -69,17 +69,17 @@ impl Move {
     }
 }
 
-/// Moves all of the apps' volumes off a node, one at a time, and waits for each. After one fails, it tries the others.
+/// Moves the volumes that [`must_leave`] off a node, one at a time, and waits for each. After one fails, it tries the others.
 pub(crate) async fn evacuate(session: &mut Session<'_>, node: &str) -> Result<()> {
     let (list, _) = session.request::<VolumeList>(Request::get("/v3/volumes").with("node", node)).await?;
-    let mut volumes: Vec<&StoredVolume> = list.volumes.iter().filter(|volume| is_movable(volume)).collect();
+    let mut volumes: Vec<&StoredVolume> = list.volumes.iter().filter(|volume| must_leave(volume)).collect();
     // An app moves one volume at a time.
     volumes.sort_by_key(|volume| volume.moving_to.is_none());
     let mut failure = None;
     for volume in volumes {
         let before = super::fetch(session, "/").await?.volumes;
         // It may have moved together with an earlier one.
-        let Some(volume) = before.iter().find(|current| current.id == volume.id && is_movable(current)) else {
+        let Some(volume) = before.iter().find(|current| current.id == volume.id && must_leave(current)) else {
             continue;
         };
         let result = match start(session, volume, None).await {
@@ -97,8 +97,14 @@ pub(crate) async fn evacuate(session: &mut Session<'_>, node: &str) -> Result<()
         .hint("fix the cause and run the command again"))
 }
 
+/// Returns whether a volume has data that is on no other node, and that an app uses or a user can restore.
+pub(crate) fn must_leave(volume: &StoredVolume) -> bool {
+    let is_dispensable = volume.reason.as_deref() == Some("moved") || volume.fault.as_deref() == Some("missing");
+    is_attached(volume) || (volume.status == "retained" && !is_dispensable)
+}
+
 /// Returns whether a volume is one of an app's own.
-pub(crate) fn is_movable(volume: &StoredVolume) -> bool {
+fn is_attached(volume: &StoredVolume) -> bool {
     matches!(volume.status.as_str(), "in-use" | "unused" | "importing" | "fallback")
 }
 
@@ -109,8 +115,10 @@ fn path(app: &str) -> String {
 /// Returns the one volume that a name stands for.
 fn choose<'a>(named: &[&'a StoredVolume]) -> Result<&'a StoredVolume> {
     let app = &named[0].app;
-    let own: Vec<&StoredVolume> = named.iter().copied().filter(|volume| is_movable(volume)).collect();
-    let moving = own.iter().find(|volume| volume.moving_to.is_some());
+    let has_attached = named.iter().any(|volume| is_attached(volume));
+    let is_meant = if has_attached { is_attached } else { must_leave };
+    let own: Vec<&StoredVolume> = named.iter().copied().filter(|volume| is_meant(volume)).collect();
+    let moving = named.iter().find(|volume| volume.moving_to.is_some());
     match (moving, &own[..]) {
         (Some(volume), _) | (None, [volume]) => Ok(volume),
         (None, []) => Err(Error::new(Kind::Locked, format!("a volume that is {} cannot be moved", named[0].status))
