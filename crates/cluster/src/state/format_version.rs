@@ -240,7 +240,7 @@ pub const TAKEOVERS: Capability = Capability(12);
 const SHARED_VOLUMES: Capability = Capability(12);
 
 /// Adds the mutes of problems.
-const MUTES: u32 = 13;
+const MUTES: Capability = Capability(13);
 
 /// Long-running changes have records, and one table decides their conflicts. See `before_operations` for the rules
 /// without it.
