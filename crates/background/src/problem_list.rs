@@ -126,6 +126,7 @@ impl ProblemTask {
         Observations {
             breaker: self.control.open_breaker(),
             gateways: self.control.gateway_activity(),
+            outcomes: self.control.outcomes(),
             backups: backups.into_iter().map(|(app, report)| (app.id.clone(), report)).collect(),
             volume_usage: self.results.volume_usages.observed(),
             ..probed

@@ -1,6 +1,7 @@
 //! The checks. They run every few seconds on the leader, so they visit the instances only of apps that have a problem.
 
 mod nodes;
+mod outcomes;
 
 use crate::findings::Findings;
 use crate::observations::Observations;
@@ -20,6 +21,7 @@ pub fn problems(state: &State, observations: &Observations, now: ClusterTime) ->
     let (input, mut found) = (Input { state, seen: observations, now }, Findings::default());
     nodes::check(input, &mut found);
     // A check that attributes other checks' problems to its own must run after them.
+    outcomes::check(input, &mut found);
     found.withhold_unsafe_fixes();
     found
 }

@@ -1,6 +1,6 @@
 //! Fixes: typed actions, each with its CLI command and API request.
 
-use model::{AppId, DeploymentId, NodeId};
+use model::{AppId, DeploymentId, InstanceId, NodeId};
 use wire::problem_kinds::Kind;
 use wire::shell::shell_quote;
 use wire::v3;
@@ -13,6 +13,8 @@ pub enum Action {
     /// A command that changes nothing.
     Inspect(String),
     RestartApp(AppId),
+    RollBackApp(AppId),
+    ReplaceInstance(InstanceId),
     TakeSnapshot(AppId),
     RollBackDeployment(DeploymentId),
     RenewCertificate(String),
@@ -45,6 +47,8 @@ impl Action {
             Self::Manual
             | Self::Inspect(_)
             | Self::RestartApp(_)
+            | Self::RollBackApp(_)
+            | Self::ReplaceInstance(_)
             | Self::TakeSnapshot(_)
             | Self::RollBackDeployment(_)
             | Self::RenewCertificate(_)
@@ -61,6 +65,8 @@ impl Action {
             Self::Recover { command, .. } => return ("recover", command.clone()),
             Self::Inspect(command) => ("inspect", command.clone()),
             Self::RestartApp(app) => ("restart-app", format!("ekiden app restart {app}")),
+            Self::RollBackApp(app) => ("roll-back-app", format!("ekiden rollback {app}")),
+            Self::ReplaceInstance(id) => ("replace-instance", format!("ekiden task kill {id}")),
             Self::TakeSnapshot(app) => ("take-snapshot", format!("ekiden data snapshot {app}")),
             Self::RollBackDeployment(id) => ("roll-back-deployment", format!("ekiden deployment rollback {id}")),
             Self::RenewCertificate(name) => ("renew-certificate", format!("ekiden cert renew {}", shell_quote(name))),
@@ -84,6 +90,8 @@ impl Action {
             Self::ApproveEdge(node) => ("Approve", "PUT", format!("/v3/gateways/{node}/approval"), None),
             Self::Manual
             | Self::Inspect(_)
+            | Self::RollBackApp(_)
+            | Self::ReplaceInstance(_)
             | Self::RemoveGateway(_)
             | Self::RemoveNode { .. }
             | Self::RemoveServer(_)

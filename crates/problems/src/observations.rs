@@ -21,6 +21,8 @@ pub struct Observed<T> {
 pub struct Observations {
     pub breaker: Option<OpenBreaker>,
     pub gateways: GatewayActivity,
+    /// The results of the agents' and gateways' probes, each with its age.
+    pub outcomes: model::outcomes::Outcomes,
     /// The status of each app's scheduled backups.
     pub backups: BTreeMap<AppId, cluster::backups::Report>,
     pub volume_usage: BTreeMap<NodeId, Observed<VolumeUsage>>,

@@ -1,6 +1,7 @@
 //! A scenario for each kind of problem, behind the `testing` feature.
 
 mod nodes;
+mod outcomes;
 mod scenario;
 
 pub use scenario::Scenario;
@@ -18,6 +19,7 @@ pub fn scenario(kind: Kind) -> Scenario {
     let mut recipes: Vec<Recipe> = Vec::new();
     recipes.extend(nodes::RECIPES);
     // Each module of checks has its recipes in a module of the same name.
+    recipes.extend(outcomes::RECIPES);
     let recipe = recipes.iter().find(|recipe| recipe.0 == kind);
     let mut scenario = Scenario::healthy();
     recipe.unwrap_or_else(|| panic!("{} has no scenario", kind.code())).1(&mut scenario);

@@ -148,6 +148,8 @@ kinds! {
     ImportFailed("import-failed", Warning, "apps", "import-failed", status: "running");
     /// An app runs with an old value of a secret.
     SecretOutdated("secret-outdated", Notice, "apps", "secret-outdated", status: "running");
+    /// A database accepts no new connections.
+    DatabaseRefusing("database-refusing", Critical, "apps", "database-refusing", hold_s: 10);
     /// A database could not fail over.
     NoSynchronousStandby("no-synchronous-standby", Warning, "apps", "EkidenReplicaOutOfSync", status: "degraded");
     /// A database replica is down or behind.
@@ -177,11 +179,17 @@ kinds! {
     /// A continuous backup is failing.
     WalArchiveFailing("wal-archive-failing", Critical, "data", "EkidenWalArchiveFailing", status: "backup-failed");
 
+    /// Nodes cannot read the snapshot store.
+    StoreUnreadable("store-unreadable", Critical, "store", "store-unreadable", hold_s: 30);
     /// A node cannot write to its snapshot store.
     StoreUnwritable("store-unwritable", Critical, "store", "store-unwritable");
     /// A node does not read an earlier snapshot store.
     EarlierStoreUnread("earlier-store-unread", Warning, "store", "earlier-store-unread");
 
+    /// The disk of a node's volumes accepts no writes.
+    VolumeDiskUnwritable("volume-disk-unwritable", Critical, "volumes", "volume-disk-unwritable", hold_s: 5);
+    /// An app cannot write to its volume.
+    VolumeUnwritable("volume-unwritable", Critical, "volumes", "volume-unwritable", hold_s: 15);
     /// A volume uses over 90% of its size.
     VolumeNearlyFull("volume-nearly-full", Warning, "volumes", "EkidenVolumeNearlyFull");
     /// The disk of a node's volumes is nearly full.
@@ -201,6 +209,12 @@ kinds! {
     GatewayDown("gateway-down", Critical, "routes", "EkidenGatewayDown", hold_s: 15, fails_doctor: false);
     /// A gateway reports an error.
     GatewayProblem("gateway-problem", Warning, "routes", "gateway-problem");
+    /// Gateways cannot reach each other.
+    GatewaysUnreachable("gateways-unreachable", Critical, "routes", "gateways-unreachable", hold_s: 10);
+    /// An edge's public port has closed.
+    EdgePortClosed("edge-port-closed", Critical, "routes", "edge-port-closed", hold_s: 10);
+    /// An app's requests keep failing.
+    RequestsFailing("requests-failing", Critical, "routes", "requests-failing", hold_s: 5);
     /// An edge awaits approval.
     EdgeUnapproved("edge-unapproved", Warning, "routes", "edge-unapproved");
     /// A route is not served as declared.

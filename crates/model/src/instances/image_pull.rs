@@ -115,6 +115,11 @@ impl NodeDescription {
         self.protocol_revision() >= 3
     }
 
+    /// Returns whether its agent reports [`crate::outcomes::AgentOutcomes`].
+    pub fn probes_outcomes(&self) -> bool {
+        self.protocol_revision() >= 4
+    }
+
     /// Returns whether its agent can pass input to a job.
     pub fn attaches_to_jobs(&self) -> bool {
         self.protocol_revision() >= 4

@@ -97,6 +97,7 @@ impl Scenario {
             ..model::testing::node(number)
         };
         self.submit(Command::Register { node });
+        self.pass_probes(number);
     }
 
     pub fn lose(&mut self, node: &NodeId) {
