@@ -1,7 +1,7 @@
 # Development commands. Each target installs its prerequisites first.
 
 .DEFAULT_GOAL := help
-.PHONY: help demo clean-demo tools build test test-all three-hosts chaos disaster replicas replica-bench images image-bench init-test failover node-loss gateway services engine earlier upgrade lint rustdoc client-check fmt release deb deb-test ssh-setup bench sim fuzz ui screenshots
+.PHONY: help demo clean-demo tools build test test-all three-hosts chaos disaster replicas problems quiet-hour replica-bench images image-bench init-test failover node-loss gateway services engine earlier upgrade lint rustdoc client-check fmt release deb deb-test ssh-setup bench sim fuzz ui screenshots
 
 # The directory into which scripts/setup installs test tools.
 TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ekiden/bin
@@ -92,6 +92,17 @@ replicas: build ## Take a replicated PostgreSQL through its life cycle, and thro
 	cargo test --workspace --locked --test it -- --ignored storage::replicas
 	EKIDEN_E2E=require DISK_SIZE=4G ROUNDS=$(ROUNDS) SEED=$(SEED) \
 		scripts/with-docker scripts/lab disaster::replicas::life_cycle disaster::replicas::faults
+
+problems: build ## Inject 30 faults, and check that each is named and announced once: make problems FAULTS=disk-full,host-off
+	scripts/setup build lab docker rclone restic rsync psql
+	scripts/with-docker scripts/stack-images
+	EKIDEN_E2E=require DISK_SIZE=8G FAULTS=$(FAULTS) scripts/with-docker scripts/lab disaster::problems::faults
+
+quiet-hour: MINUTES = 60
+quiet-hour: build ## Check that ordinary deploys, drains and backups send no message: make quiet-hour MINUTES=60
+	scripts/setup build lab docker rclone restic rsync psql
+	scripts/with-docker scripts/stack-images
+	EKIDEN_E2E=require DISK_SIZE=8G MINUTES=$(MINUTES) scripts/with-docker scripts/lab disaster::problems::quiet
 
 replica-bench: build ## Measure PostgreSQL failover against Patroni, and pgbench against replication behind HAProxy
 	scripts/setup build lab docker rclone rsync patroni

@@ -1,20 +1,33 @@
-"""The app of `make disaster`. It stores numbered rows in the database of DATABASE_URL, or in SQLite on its volume.
+"""The app of `make disaster` and `make problems`. It stores numbered rows in DATABASE_URL, or in SQLite on its volume.
 
 `POST /` creates the table, `PUT /N` stores row N, and `GET /rows` lists the rows. Like a real app with an installer, it
 is healthy and responds even if its database is empty.
+
+The variable FAULT, or the file /tmp/fault or /data/fault, makes it misbehave: see `Handler.reply`.
 """
 
 import contextlib
 import http.server
+import itertools
 import json
 import os
+import pathlib
 import sqlite3
 import subprocess
+import time
 import urllib.parse
 
 import psycopg2
 
 URL = urllib.parse.urlsplit(os.environ.get("DATABASE_URL", "sqlite:"))
+REQUESTS = itertools.count()
+
+
+def fault():
+    for path in ["/tmp/fault", "/data/fault"]:
+        with contextlib.suppress(FileNotFoundError):
+            return pathlib.Path(path).read_text().strip()
+    return os.environ.get("FAULT")
 
 
 def query(sql):
@@ -41,7 +54,19 @@ def rows():
 
 class Handler(http.server.BaseHTTPRequestHandler):
     def reply(self, value):
-        self.send_response(200)
+        status = 200
+        match fault(), self.path == "/health":
+            case ("unhealthy", _) | ("errors", False):
+                status = 500
+            case "some-errors", False if next(REQUESTS) % 2:
+                status = 500
+            case "hang", False:
+                time.sleep(60)
+            case "disconnect", False:
+                return
+            case "crash", _:
+                os._exit(1)
+        self.send_response(status)
         self.end_headers()
         self.wfile.write(json.dumps(value).encode())
 

@@ -7,6 +7,7 @@ mod clients;
 mod hosts;
 mod moves;
 mod operator;
+mod problems;
 mod replicas;
 
 use super::{N, StopOnDrop, address, lab_command};

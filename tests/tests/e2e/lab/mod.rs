@@ -7,7 +7,7 @@
 //! | [`chaos`] | convergence after random faults: `make chaos` |
 //! | [`stack`] | gateways, a database and an autoscaled app: `make chaos STACK=1` |
 //! | [`witness`] | checks that no container stopped without a reason |
-//! | [`disaster`] | recovery of databases with the printed commands, and their failover: `make disaster`, `make replicas` |
+//! | [`disaster`] | recovery of databases with the printed commands, their failover, and the list of problems: `make disaster`, `make replicas`, `make problems` |
 //! | [`failover`] | failover time: `make failover` |
 //! | [`lost`] | replacing a permanently lost host: `make failover` |
 //! | [`steady`] | faults that must not cause node loss: `make failover` |

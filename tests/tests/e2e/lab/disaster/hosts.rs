@@ -6,6 +6,7 @@ use crate::harness::{Tool, eventually, seconds};
 use crate::lab::{Lab, N, address, lab_command};
 use std::fs;
 use std::net::TcpStream;
+use std::path::PathBuf;
 
 /// The S3 server, in the namespace in which the test runs.
 const STORE: &str = "10.77.0.250:9000";
@@ -18,6 +19,11 @@ pub(super) struct Hosts {
     _store: Process,
 }
 
+/// Returns the lab's copy of the binary, which a build during the test does not replace.
+pub(super) fn program() -> PathBuf {
+    Lab::empty().dir.join("ekiden")
+}
+
 impl Hosts {
     /// Forms the cluster and gives every host the images.
     pub(super) fn form(scratch: &Scratch) -> Self {
@@ -26,7 +32,8 @@ impl Hosts {
         let args = ["serve", "s3", "--addr", STORE, "--auth-key", &key, &buckets];
         let store = Process::start("the S3 server", &Tool::Rclone.path(), &args, &scratch.path("s3.log"));
         eventually("the S3 server listens", seconds(30), || TcpStream::connect(STORE));
-        let lab = Lab::form_with(configure);
+        fs::copy(ekiden(), program()).expect("copy the binary");
+        let lab = Lab::form_from(&program(), configure);
         lab.copy_images(&IMAGES);
         (1..=N).for_each(|n| lab.mark_ready(n, "gateway"));
         Self { lab, _store: store }
@@ -50,7 +57,7 @@ impl Hosts {
         let own = self.lab.host_dir(n);
         fs::remove_file(format!("{own}/disk.img")).expect("remove the disk");
         fs::remove_dir_all(format!("{own}/docker")).expect("remove Docker's data");
-        configure(&self.lab, n, &ekiden().display().to_string());
+        configure(&self.lab, n, &program().display().to_string());
         lab_command(&format!("on {n}"));
         self.lab.copy_images(&IMAGES);
     }
@@ -101,6 +108,7 @@ fn configure(lab: &Lab, n: u64, program: &str) {
     };
     let boot = format!(
         "#!/bin/bash\nmkdir -p {disk}/agent\n{mount}\n\
+         [ ! -e {own}/volumes.img ] || mount -o loop,X-mount.mkdir {own}/volumes.img {disk}/agent/volumes\n\
          run() {{ echo $BASHPID >{own}/$1.pid; [ $1 != gateway ] || {program} gateway setup --config {own}/$1.toml\n\
          exec {program} $1 --config {own}/$1.toml; }}\n\
          keep() {{ while :; do [ ! -e {disk}/$1.ready ] || (run $1) >>{own}/$1.log 2>&1; sleep 0.5; done; }}\n\

@@ -1,6 +1,6 @@
 //! An operator who types Ekiden's commands into a shell, and finds the next one in its output.
 
-use crate::harness::ekiden::ekiden;
+use super::hosts::program;
 use crate::harness::process::Scratch;
 use crate::harness::{eventually, seconds};
 use crate::lab::{N, address};
@@ -90,7 +90,7 @@ impl<'a> Operator<'a> {
 
     fn output_of(&self, command: &mut Command) -> Result<String, String> {
         let servers: Vec<String> = (1..=N).map(|n| format!("http://{}", address(n, 8080))).collect();
-        let programs = ekiden().with_file_name("");
+        let programs = program().with_file_name("");
         command.env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap_or_default()));
         command.env("EKIDEN_URL", servers.join(",")).env("XDG_CONFIG_HOME", self.scratch.path("config"));
         command.env("EKIDEN_TOKEN", &*self.token.lock().expect("lock is not poisoned"));
