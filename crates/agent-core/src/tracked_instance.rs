@@ -71,7 +71,7 @@ pub(super) struct TrackedInstance {
     /// It was already running when this process first observed it.
     pub(super) adopted: bool,
     /// Its checks began when its container was already running, so the servers may know of a later success.
-    has_resumed_checks: bool,
+    pub(super) has_resumed_checks: bool,
     /// The agent saw it running.
     pub(super) ran: bool,
     /// The agent stopped its container.
