@@ -12,6 +12,15 @@ use model::{
 pub(super) fn of(state: &State, operation: &Operation) -> Option<OperationOutcome> {
     let app = operation.app().and_then(|id| state.app(id));
     match (&operation.work, app) {
+        (Work::Move { target }, _) => {
+            let latest = operation.app().and_then(|id| state.latest_move(id));
+            match latest.filter(|latest| latest.target == *target).map(|latest| &latest.phase) {
+                Some(MovePhase::Copying | MovePhase::Finishing) => None,
+                Some(MovePhase::Succeeded) => Some(Succeeded),
+                Some(MovePhase::Failed(failure)) => Some(Failed(OperationFailure::Move(failure.clone()))),
+                Some(MovePhase::Cancelled) | None => Some(Cancelled),
+            }
+        }
         (Work::Deployment(id), _) => {
             state.deployment(*id).map_or(Some(Cancelled), |deployment| of_deployment(operation, deployment))
         }
@@ -28,14 +37,6 @@ pub(super) fn of(state: &State, operation: &Operation) -> Option<OperationOutcom
                 Some(Some(ImportOutcome::Succeeded)) => Some(Succeeded),
                 Some(Some(ImportOutcome::Failed(error))) => Some(Failed(OperationFailure::Reported(error.clone()))),
                 Some(Some(ImportOutcome::Cancelled)) | None => Some(Cancelled),
-            }
-        }
-        (Work::Move { target }, Some(app)) => {
-            match app.volume_move.as_ref().filter(|latest| latest.target == *target).map(|latest| &latest.phase) {
-                Some(MovePhase::Copying | MovePhase::Finishing) => None,
-                Some(MovePhase::Succeeded) => Some(Succeeded),
-                Some(MovePhase::Failed(failure)) => Some(Failed(OperationFailure::Move(failure.clone()))),
-                Some(MovePhase::Cancelled) | None => Some(Cancelled),
             }
         }
         (Work::Promotion { to }, Some(app)) => of_promotion(app, *to),

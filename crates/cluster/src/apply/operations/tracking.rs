@@ -50,6 +50,13 @@ impl Applier<'_> {
         for (kind, work) in self.state.app(id).map(|app| in_progress(self.state, app)).unwrap_or_default() {
             self.track(kind, id, work);
         }
+        if let Some(current) = self.state.running_retained_move(id)
+            && self.state.operation_for(Kind::Move, id).is_none()
+        {
+            // No instance uses the volume, so the move claims nothing.
+            let operation = self.draft(Kind::Move, subject.clone(), [].into(), Work::Move { target: current.target });
+            self.begin_operation(operation);
+        }
         if self.state.operations_on(&subject).next().is_some() {
             self.end_finished_on(&subject);
             self.changed_claims.insert(subject);
@@ -123,7 +130,9 @@ impl Applier<'_> {
     /// Extends an app's move and snapshot to the apps that have begun to mount its volume.
     fn claim_new_sharers(&mut self, owner: &AppId) {
         for kind in [Kind::Move, Kind::Snapshot] {
-            if let Some(operation) = self.state.operation_for(kind, owner).cloned() {
+            if let Some(operation) =
+                self.state.operation_for(kind, owner).filter(|known| !known.claims.is_empty()).cloned()
+            {
                 let mut claims = self.state.claims_for(kind, owner);
                 claims.extend(operation.claims.iter().cloned());
                 self.put_operation(Operation { claims: claims.into_iter().collect(), ..Operation::clone(&operation) });

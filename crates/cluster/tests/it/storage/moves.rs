@@ -308,7 +308,12 @@ fn copying_retained() -> (Cluster, VolumeMove) {
     let to = choose_target(&cluster.state, cluster.state.reservation(source).unwrap(), None, cluster.state.moment());
     start(&mut cluster, source, to.unwrap().as_str()).unwrap();
     let started = cluster.state.running_move(&id(DB)).unwrap().clone();
+    assert_eq!(move_records(&cluster), 1);
     (cluster, started)
+}
+
+fn move_records(cluster: &Cluster) -> usize {
+    cluster.state.active_operations().filter(|operation| operation.kind == model::OperationKind::Move).count()
 }
 
 fn finish_retained(cluster: &mut Cluster) {
@@ -327,7 +332,7 @@ fn retained_volume_keeps_its_retention_and_is_restored_on_its_new_node() {
     let before = retention(&cluster, source);
     assert_conflict(start(&mut cluster, source, "n2"), "--cancel");
     finish_retained(&mut cluster);
-    assert_eq!((retention(&cluster, target), reserved_mib(&cluster)), (before, 0));
+    assert_eq!((retention(&cluster, target), reserved_mib(&cluster), move_records(&cluster)), (before, 0, 0));
     assert_eq!(retention(&cluster, source).unwrap().reason, RetentionReason::Moved);
 
     cluster.submit(Command::MarkLost { node: NodeId::new("n1") }).unwrap();
@@ -364,7 +369,7 @@ fn copy_of_a_retained_volume_is_dropped_whatever_ends_its_move() {
     for end in endings {
         let (mut cluster, started) = copying_retained();
         end(&mut cluster, started.source);
-        assert_eq!(cluster.state.running_moves().count(), 0);
+        assert_eq!((cluster.state.running_moves().count(), move_records(&cluster)), (0, 0));
         assert!(cluster.state.reservation(started.target).is_none_or(|copy| copy.pending_removal));
     }
 }
