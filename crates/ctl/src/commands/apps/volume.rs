@@ -90,7 +90,33 @@ pub(crate) async fn wait_until_healthy(session: &mut Session<'_>, app: &str, tim
     wait_until_healthy_on(session, app, timeout, |_| true).await
 }
 
-/// The same for only some of the app's volumes.
+/// Waits until the apps that share an app's volume are healthy on it. They restart after the app itself.
+pub(crate) async fn wait_for_sharers(session: &mut Session<'_>, app: &str, timeout: Duration) -> Result<()> {
+    let started = Instant::now();
+    let mut progress = Progress::new(session, false);
+    let result = loop {
+        let error = match fetch(session, app).await {
+            Ok(list) => {
+                let pending: Vec<String> = list.volumes.into_iter().flat_map(|volume| volume.pending_sharers).collect();
+                let Some(first) = pending.first() else { break Ok(()) };
+                let names = pending.join(", ");
+                progress.show(session, &[format!("waiting for {names} to be healthy")], &[]);
+                let what = format!("{app} has its new volume, but the apps that share it are not healthy yet: {names}");
+                Error::new(Kind::TimedOut, what).hint(format!("run `ekiden explain {first}`"))
+            }
+            Err(error) if matches!(error.kind, Kind::Unreachable | Kind::Temporary) => error,
+            Err(error) => break Err(error),
+        };
+        if started.elapsed() > timeout {
+            break Err(error);
+        }
+        tokio::time::sleep(session.intervals().poll).await;
+    };
+    progress.clear(session);
+    result
+}
+
+/// Like [`wait_until_healthy`], for only some of the app's volumes.
 async fn wait_until_healthy_on(
     session: &mut Session<'_>,
     app: &str,

@@ -210,3 +210,14 @@ async fn list_does_not_show_a_missing_volume_as_in_use() {
     let output = FakeServer::new().on(LIST, 200, list(&[missing])).run("volume list demo/db").await;
     assert!(output.contains(" missing ") && !output.contains("in-use"), "{output}");
 }
+
+#[tokio::test]
+async fn import_does_not_succeed_while_a_sharer_is_not_healthy() {
+    let mut shared = volume(NEW, "in-use");
+    shared["pendingSharers"] = json!(["/demo/worker"]);
+    let fake =
+        FakeServer::new().on(LIST, 200, list(&[shared])).on("POST /v3/imports/demo/db", 202, import("succeeded"));
+    let output = fake.run("data import demo/db /db --timeout 1s").await;
+    assert_has(&output, &["has its new volume", "ekiden explain /demo/worker"]);
+    assert!(!output.contains('✓') && !output.contains("-- exit 0"), "{output}");
+}

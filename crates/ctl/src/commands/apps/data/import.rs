@@ -161,6 +161,7 @@ impl ImportOptions {
             let error = outcome_error(session, &import, &request).await;
             return Err(with_app_state(error, &import, is_healthy.unwrap_or(false)));
         }
+        volume::wait_for_sharers(session, &app, self.timeout.saturating_sub(started.elapsed())).await?;
         session.note_toned("✓ ", Tone::Good, &format!("{app} runs on {data}  {}", text::duration(started.elapsed())));
         if list.retention_seconds > 0 && !import.previous_volumes.is_empty() && loss != Some("data-missing") {
             let ids: Vec<&str> = import.previous_volumes.iter().map(|it| volume::short(it)).collect();

@@ -195,6 +195,9 @@ async fn follow(session: &mut Session<'_>, started: VolumeMove, timeout: Option<
         let back = format!("ekiden volume move {} --to {from}", short(&ended.target));
         return Err(error.hint(format!("run `ekiden explain {app}`; `{back}` moves it back")));
     }
+    if volumes.iter().any(|volume| is_moved(volume) && !volume.pending_sharers.is_empty()) {
+        super::wait_for_sharers(session, app, timeout.unwrap_or(START_TIMEOUT)).await?;
+    }
     session.note_toned("✓ ", Tone::Good, &format!("{app} has its volume on {to}  {}", text::duration(begun.elapsed())));
     if is_retained {
         session.note(&format!("the old volume is retained on {from}; `ekiden volume remove {old}` frees its space"));

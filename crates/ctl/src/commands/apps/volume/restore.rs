@@ -91,6 +91,7 @@ impl Restore {
                 );
                 return Err(Error::new(Kind::TimedOut, what).hint(format!("run `ekiden explain {app}`")));
             }
+            super::wait_for_sharers(session, app, self.timeout).await?;
             session.note_toned("✓ ", Tone::Good, &format!("{app} has the restored data"));
         }
         if session.is_json() { session.json(&value) } else { Ok(()) }
