@@ -2480,6 +2480,7 @@ export interface Gateway {
 
 /** The settings that apply to every node whose own configuration does not override them. */
 export interface ClusterSettings {
+  notifications?: NotificationSettings;
   /** The cluster's ID. */
   cluster: string;
   /** Whether users may run commands, forward ports and copy files. */
@@ -3747,6 +3748,7 @@ export interface VolumeList {
 
 /** The persistent data of one instance. */
 export interface StoredVolume {
+  fault?: string;
   /** Its id. */
   id: string;
   /** The app that it belongs or belonged to. */
@@ -5370,3 +5372,185 @@ export interface ApplyRequest {
   /** Other environments whose objects may be changed. At most 64 items. */
   overrideEnvironments?: string[];
 }
+
+export interface ProblemList {
+  problems: ClusterProblem[];
+  pending: ClusterProblem[];
+  notChecked: NotChecked[];
+  passed: Record<string, string>;
+  mutes: ProblemMute[];
+  checkedAt: string;
+}
+
+export interface ClusterProblem {
+  key: string;
+  code: string;
+  title: string;
+  severity: Severity;
+  subject: ProblemSubject;
+  apps: string[];
+  since: string;
+  message: string;
+  fixes: ProblemFix[];
+  effects: ClusterProblem[];
+  mute?: ProblemMute;
+  check: string;
+  status: string;
+}
+
+export interface ProblemSubject {
+  kind: string;
+  id: string;
+}
+
+export interface ProblemFix {
+  action: string;
+  description: string;
+  command?: string;
+  request?: FixRequest;
+  canLoseData: boolean;
+}
+
+export interface FixRequest {
+  label: string;
+  method: string;
+  path: string;
+  body?: Record<string, string>;
+}
+
+export interface NotChecked {
+  check: string;
+  codes: string[];
+  subject: ProblemSubject;
+  reason: string;
+}
+
+export interface ProblemMute {
+  code: string;
+  subject: string;
+  until: string;
+  reason: string;
+  by: string;
+}
+
+export interface MuteRequest {
+  code: string;
+  subject: string;
+  reason: string;
+  for?: string;
+  until?: string;
+}
+
+export interface OperationList {
+  operations: Operation[];
+}
+
+export interface Operation {
+  id: string;
+  kind: string;
+  status: string;
+  title: string;
+  detail?: string;
+  app?: string;
+  node?: string;
+  deployment?: string;
+  snapshot?: string;
+  claims: OperationClaim[];
+  waitingFor: OperationConflict[];
+  progress?: OperationProgress;
+  by?: string;
+  requestedAt: string;
+  deadline?: string;
+  endedAt?: string;
+  stuck: boolean;
+  cancellable: boolean;
+}
+
+export interface OperationClaim {
+  subject: string;
+  resource: string;
+  shared: boolean;
+}
+
+export interface OperationConflict {
+  subject: string;
+  kind: string;
+  operation?: string;
+}
+
+export interface OperationProgress {
+  done: number;
+  total: number;
+  unit: string;
+}
+
+export interface NotificationSettings {
+  channels: NotificationChannel[];
+  heartbeat?: DeliveryStatus;
+  resolveAfterSeconds: number;
+  uiUrl?: string;
+}
+
+export interface NotificationChannel {
+  name: string;
+  kind: string;
+  projects: string[];
+  severity: string;
+  pending: number;
+  delivery: DeliveryStatus;
+  signingSecret?: string;
+}
+
+export interface DeliveryStatus {
+  lastSuccess?: string;
+  error?: string;
+}
+
+export interface NotificationSettingsChange {
+  channel?: NotificationChannelChange;
+  removeChannel?: string;
+  heartbeat?: string;
+  resolveAfterSeconds?: number;
+  uiUrl?: string;
+}
+
+export interface NotificationChannelChange {
+  name?: string;
+  url?: string;
+  projects?: string[];
+  severity?: string;
+  signingSecret?: string;
+}
+
+export interface NotificationTest {
+  channel: string;
+  delivered: boolean;
+  error?: string;
+}
+
+export interface Notification {
+  kind: string;
+  timestamp: string;
+  data: NotificationData;
+}
+
+export interface NotificationData {
+  cluster: string;
+  events: NotificationEvent[];
+  omitted: number;
+}
+
+export interface NotificationEvent {
+  kind: string;
+  incident: string;
+  code?: string;
+  subject: string;
+  severity: string;
+  since: string;
+  summary: string;
+  effects: string[];
+  fixes: string[];
+  link: string;
+}
+
+export type Severity = "notice" | "warning" | "critical";
