@@ -1,6 +1,7 @@
 // The web UI begins here.
 import { render } from "preact";
 import { follow } from "./api/live.ts";
+import { followProblems } from "./api/problems.ts";
 import { keep } from "./api/store.ts";
 import { guardDrafts } from "./lib/drafts.ts";
 import { tick } from "./lib/format.ts";
@@ -15,6 +16,7 @@ tick();
 guardDrafts();
 keep();
 follow();
+followProblems();
 void meet();
 const root = document.getElementById("root");
 if (root) render(<Shell />, root);

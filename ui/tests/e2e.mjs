@@ -557,6 +557,7 @@ await test("axe finds nothing on any page, in both themes, wide and narrow", asy
     ["/ui/performance", "Performance"], ["/ui/performance/seen/web", "/seen/web"], ["/ui/performance/seen/web?view=table", "/seen/web"], ["/ui/performance/none", "/none"],
     ["/ui/cost", "Cost", (page) => page.getByRole("region", { name: "Per month" }).getByText("$70.08").waitFor()], ["/ui/cost?by=label&group=/seen", "Cost"],
     ["/ui/cluster", "Cluster"], ["/ui/jobs", "Jobs"], ["/ui/data", "Data snapshots"], ["/ui/volumes", "Volumes"], ["/ui/services", "Services"], ["/ui/backups", "Backups"],
+    ["/ui/problems", "Problems"], ["/ui/activity", "Activity"], ["/ui/notifications", "Notifications"], ["/ui/notifications", "Notifications", click("Add channel")],
     ["/ui/none", "Page not found"], ["/ui/apps", "Apps", async (page) => page.keyboard.press("Control+k")],
   ];
   const found = [];

@@ -29,7 +29,9 @@ const DEPLOYS = [
 const app = "/ui/app/demo/web";
 /** Each page's name, path and the texts to wait for. */
 const PAGES = [
-  ["projects", "/ui/projects", "crash-looping", "delayed"],
+  ["projects", "/ui/projects", "keep exiting"],
+  ["problems", "/ui/problems", "keep exiting"],
+  ["activity", "/ui/activity"],
   ["project", "/ui/project/shop"],
   ["apps", "/ui/apps", "Crash-looping", "Delayed"],
   ["app", app],

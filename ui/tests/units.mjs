@@ -485,9 +485,7 @@ test("API errors that are written for programs are reworded", () => {
   assert.deepEqual([text.includes(time), command], [false, `--to ${time}`]);
 });
 
-test("failing apps come first, the most severe on top, with the log line that names the cause", () => {
-  const all = ["running", "waiting", "deploying", "crash-looping", "suspended", "failed"].map((status) => ({ id: `/${status}`, status }));
-  assert.deepEqual(it.failing(all).map((one) => one.status), ["crash-looping", "failed", "waiting"]);
+test("the log line that names the cause is the last error, or else the last line", () => {
   const cause = (...texts) => it.likelyCause({ lines: texts.map((text) => ({ text })) });
   assert.equal(cause("starting", "TypeError: no key", "    at error.js:1", "bye"), "TypeError: no key");
   assert.equal(cause("starting", "\u001b[31mno such column\u001b[0m", " "), "no such column");
@@ -572,13 +570,50 @@ test("groups that get the same releases are one project", () => {
   assert.equal(it.locate(all.projects, "/shop").environment.group, "/eu/store");
 });
 
-test("failing projects come first, and a failed migration blocks an update", () => {
-  const migrated = [summaryOf("/z/web", { blockedBy: ["/z/web-release"] }), summaryOf("/z/web-release", { status: "failed", job: {} })];
-  const apps = ["/a/web", summaryOf("/previews/1/web", { status: "crash-looping" }), summaryOf("/m/web", { status: "waiting" }), summaryOf("/b/web", { status: "suspended" }), ...migrated];
-  assert.deepEqual(arranged(apps, { previews: [{ path: "/previews/1", base: "/a" }] }).projects.map((one) => one.path), ["/z", "/m", "/a", "/b"]);
-  assert.deepEqual(it.health(migrated), { tone: "bad", text: "Update blocked" });
-  assert.deepEqual(it.health([...migrated, summaryOf("/z/api", { status: "crash-looping" }), summaryOf("/z/cron", { status: "delayed" })]), { tone: "bad", text: "2 apps failing" });
-  assert.equal(it.health([summaryOf("/z/web", { status: "deploying", blockedBy: ["/z/web-release"] })]).text, "Deploying");
+const problemOf = (kind, id, severity, fields = {}) => ({ subject: { kind, id }, apps: kind === "app" ? [id] : [], severity, check: "apps", effects: [], ...fields });
+const indexOf = (list, freshness = "current") => new it.ProblemIndex({ problems: [], pending: [], notChecked: [], ...list }, freshness);
+const healthOf = (index, fields) => Object.values(it.health(arranged([summaryOf("/shop/web", fields)]).projects[0].environments, index)).join(": ");
+
+test("projects with problems come first, and a preview's problems do not count", () => {
+  const apps = ["/a/web", "/previews/1/web", "/m/web", summaryOf("/b/web", { status: "suspended" }), "/z/web", summaryOf("/z/web-release", { job: {} })];
+  const index = indexOf({ problems: [problemOf("app", "/previews/1/web", "critical"), problemOf("app", "/z/web-release", "critical"), problemOf("app", "/m/web", "warning")] });
+  const { projects } = arranged(apps, { previews: [{ path: "/previews/1", base: "/a" }] });
+  assert.deepEqual(it.worstProjectsFirst(projects, index).map((project) => project.path), ["/z", "/m", "/a", "/b"]);
+});
+
+test("a project's badge counts the problems of its apps, group, secrets and certificates", () => {
+  for (const [problem, badge] of [
+    [problemOf("app", "/shop/web", "critical"), "bad: 1 problem"], [problemOf("group", "/shop", "warning"), "warn: 1 problem"],
+    [problemOf("secret", "/shop/key", "critical"), "bad: 1 problem"], [problemOf("certificate", "shop.test", "warning", { apps: ["/shop/web"] }), "warn: 1 problem"],
+    [problemOf("app", "/shop/web", "critical", { mute: {} }), "mute: 1 muted"], [problemOf("app", "/shop/web", "notice"), "ok: Healthy"], [problemOf("app", "/shop-2/web", "critical"), "ok: Healthy"],
+  ]) assert.equal(healthOf(indexOf({ problems: [problem] })), badge, JSON.stringify(problem));
+  assert.equal(healthOf(indexOf({}), { status: "deploying" }), "info: Deploying");
+  assert.equal(healthOf(indexOf({ problems: [problemOf("app", "/shop/web", "warning")] }), { status: "deploying" }), "warn: 1 problem");
+});
+
+test("a project that was not checked is not healthy", () => {
+  assert.equal(healthOf(new it.ProblemIndex(undefined, "loading")), "mute: Checking");
+  assert.equal(healthOf(indexOf({}, "failed")), "wait: Not checked");
+  for (const subject of [{ kind: "app", id: "/shop/web" }, { kind: "cluster", id: "/" }]) assert.equal(healthOf(indexOf({ notChecked: [{ subject }] })), "wait: Not checked");
+  assert.equal(healthOf(indexOf({ pending: [problemOf("app", "/shop/web", "warning")] })), "info: Checking");
+});
+
+test("an effect is shown under its cause, without the effects on other apps", () => {
+  const effects = [problemOf("app", "/a", "warning"), problemOf("app", "/a", "warning", { check: "data" }), problemOf("app", "/b", "critical"), problemOf("app", "/c", "critical", { mute: {} })];
+  const lost = problemOf("node", "n1", "critical", { effects });
+  const index = indexOf({ problems: [lost] });
+  const subject = (id) => ({ kind: "app", id });
+  assert.deepEqual(index.about([lost.subject]).attention, [lost]);
+  assert.deepEqual(index.about([subject("/a")]).attention, [{ ...lost, effects: effects.slice(0, 2) }]);
+  assert.deepEqual(index.about([subject("/a")], "data").attention[0].effects, [effects[1]]);
+  assert.deepEqual(["/a", "/b", "/c", "/d"].map((id) => it.badgeOf(index.about([subject(id)]))?.tone), ["warn", "bad", "mute", undefined]);
+  assert.deepEqual(index.worstFirst(["/d", "/c", "/a", "/b"], subject), ["/b", "/a", "/d", "/c"]);
+});
+
+test("a runbook keeps its code blocks, and names the files that it links to", () => {
+  assert.deepEqual(it.runbookPieces("# code\n\nSee [Other](Other.md).\n\n```sh\n# on the node\nls\n```\n\n## Fix\n\n- [Recover](../how-to/a.md#b) it.\n"), [
+    { line: "See Other." }, { code: "# on the node\nls" }, { heading: "Fix" }, { items: ["Recover (`docs/how-to/a.md`) it."] },
+  ]);
 });
 
 test("scaling is not a project's last deploy", () => {

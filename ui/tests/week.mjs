@@ -294,14 +294,14 @@ const steps = {
     await dialog.getByLabel("To confirm, type").fill("/shop/db");
     await confirm("Replace data");
     await notice("Restore /shop/db: succeeded");
-    await page.getByText("Restore succeeded").waitFor();
+    await page.getByRole("region", { name: "Activity" }).getByRole("listitem").filter({ hasText: /^succeeded.*import/i }).waitFor();
     await row(/retained/).waitFor();
     const [{ id }] = (await stored("/shop/db")).tasks;
     const output = await eventually("the restored instance logs", () => request("GET", `/v3/logs?app=/shop/db&instance=${id}`));
     assert.match(output, /rows=2/, "it started with the one row of the snapshot");
   },
 
-  async "backups are scheduled, and a failed one needs attention"() {
+  async "backups are scheduled"() {
     await click(page, "Schedule backups");
     await field(dialog, "Frequency").selectOption("Every hour");
     await fill({ "Time zone": "Europe/Berlin", "Backups to keep": "3" });
@@ -312,14 +312,6 @@ const steps = {
     await tab("Backups");
     await row(/^\/shop\/db .* Every hour/).waitFor();
     await assertAccessible();
-
-    // A real failure would take an hour, so the browser gets the server's response with another status.
-    const { backups } = JSON.parse(await request("GET", "/v3/backups"));
-    await page.route("**/v3/backups", (route) => route.fulfill({ json: { backups: backups.map((it) => ({ ...it, status: "failed", reason: "the store is full" })) } }));
-    await menu("Cluster");
-    await page.getByRole("region", { name: "Needs attention" }).getByRole("listitem").filter({ hasText: "Backup of /shop/db" }).getByText("The store is full.").waitFor();
-    await assertAccessible();
-    await page.unroute("**/v3/backups");
   },
 
   async "the admin reads the audit log and revokes a token"() {

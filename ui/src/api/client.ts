@@ -12,7 +12,13 @@ export const heardAt = signal(0);
 
 /** Asks for JSON. `body` goes as JSON where it is given; a `PATCH` is a merge patch. */
 export async function ask<T>(method: string, path: string, body?: unknown): Promise<T> {
-  const headers: Record<string, string> = { Accept: "application/json" };
+  const text = await askText(method, path, "application/json", body);
+  return (text === "" ? undefined : JSON.parse(text)) as T;
+}
+
+/** Like `ask`, for a response of any media type. */
+export async function askText(method: string, path: string, accept: string, body?: unknown): Promise<string> {
+  const headers: Record<string, string> = { Accept: accept };
   if (body !== undefined) headers["Content-Type"] = method === "PATCH" ? "application/merge-patch+json" : "application/json";
   if (who.peek() !== "") headers["Ekiden-User"] = encodeURIComponent(who.peek());
   let response: Response;
@@ -26,7 +32,7 @@ export async function ask<T>(method: string, path: string, body?: unknown): Prom
     throw new ApiError(0, late ? `The server did not respond within ${PATIENCE / 1000} s.` : "Cannot reach the server.");
   }
   heardAt.value = Date.now();
-  if (response.ok) return (text === "" ? undefined : JSON.parse(text)) as T;
+  if (response.ok) return text;
   if (response.status === 401 && path !== "/v3/session") turnAway();
   throw refusal(response.status, text);
 }

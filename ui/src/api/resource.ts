@@ -8,7 +8,7 @@ import type { ApiError } from "./refusal.ts";
 const PACE_MS = 5000;
 
 /** Counts the changes that were made with `mutate`. */
-const revision = signal(0);
+export const revision = signal(0);
 
 export interface Resource<T> {
   value: T | undefined;

@@ -1,5 +1,5 @@
 // Interprets deployment records: which ones are rollbacks, and which apps made one fail.
-import type { Change, Deployment2 as Deployment } from "../api/types.ts";
+import type { Asker, Build, Change, Deployment2 as Deployment } from "../api/types.ts";
 
 /** Whether the deployment restores an earlier definition. */
 export const isRollback = (it: Deployment, all: Deployment[]): boolean =>
@@ -29,3 +29,6 @@ export function failedApps(it: Deployment): string[] {
 /** Returns the items with those of the failed apps first. */
 export const failedFirst = <T extends Pick<Change, "app">>(items: T[], failed: string[]): T[] =>
   items.toSorted((a, b) => Number(failed.includes(b.app)) - Number(failed.includes(a.app)));
+
+/** Who requested a change. */
+export const requester = ({ requestedBy, ci }: { requestedBy: Asker; ci?: Build | null }): string => requestedBy.name ?? ci?.actor ?? requestedBy.address ?? "automatic";

@@ -1,14 +1,8 @@
 // Display text for API values whose wire names are not the standard terms.
 
 const LABELS = new Map([
-  // Node statuses and conditions.
+  // Node statuses.
   ["silent", "unresponsive"],
-  ["docker-away", "Docker unavailable"],
-  ["disk-pressure", "Disk pressure"],
-  ["agent-stuck", "Agent stuck"],
-  ["starts-fail", "Start failures"],
-  ["consul-away", "Consul unavailable"],
-  ["clock-wrong", "Clock skew"],
   // Snapshot statuses.
   ["kept", "ready"],
   ["making", "creating"],
@@ -24,6 +18,7 @@ const EVENT_LABELS = new Map([
   ["deployment-continued", "deployment resumed"],
   ["deployment-ended", "deployment finished"],
   ["instance-entered", "instance exec"],
+  ["operation-ended", "operation finished"],
   ["run-ended", "run finished"],
   ["lock-taken", "lock acquired"],
   ["lock-ended", "lock released"],
@@ -35,7 +30,7 @@ const EVENT_LABELS = new Map([
   ["node-strangers", "node orphans"],
 ]);
 
-/** The text for a node status or condition, a snapshot status or a release stage. */
+/** The text for a node status, a snapshot status or a release stage. */
 export const labelOf = (value: string): string => LABELS.get(value) ?? value;
 
 /** The text for an event type. */

@@ -1,10 +1,9 @@
 // Arranges apps into projects and their environments. The server knows only groups, so this infers the rest.
-import type { AppSummary, AppliedDirectory, Deployment2 as Deployment, Environment } from "../api/types.ts";
-import { type Tone, isBlocked, tone } from "../status.ts";
-import { failing } from "./attention.ts";
+import type { AppSummary, AppliedDirectory, Deployment2 as Deployment, Environment, ProblemSubject } from "../api/types.ts";
+import type { Tone } from "../status.ts";
 import { original } from "./environments.ts";
-import { count } from "./format.ts";
 import { isWithin, parentOf } from "./paths.ts";
+import { type Health, type ProblemIndex, appSubject, badgeOf } from "./problems.ts";
 
 /** One environment of a project. */
 export interface ProjectEnvironment {
@@ -48,7 +47,7 @@ export function splitGroup(group: string, declared = ""): { project: string; nam
   return { project: group, name: declared };
 }
 
-/** The projects, those with the gravest problem first, and the apps that are in no group. */
+/** The projects, sorted by path, and the apps that are in no group. */
 export function arrange({ apps, deployments, previews, directories }: Sources): { projects: Project[]; others: AppSummary[] } {
   const applied = new Map(directories.flatMap((it) => Object.keys(it.apps).map((id) => [id, it.environment])));
   const temporary = previews.filter((it) => it.base !== undefined || it.networkOf !== undefined);
@@ -84,8 +83,7 @@ export function arrange({ apps, deployments, previews, directories }: Sources): 
     const path = linked.get(project) ?? project;
     if (!projects.get(path)?.environments.push(environment)) projects.set(path, { path, environments: [environment] });
   }
-  const severity = new Map([...projects.values()].map((it) => [it, SEVERITY.indexOf(projectHealth(it).tone)]));
-  return { projects: [...projects.values()].sort((a, b) => severity.get(a)! - severity.get(b)! || a.path.localeCompare(b.path)), others };
+  return { projects: [...projects.values()].sort((a, b) => a.path.localeCompare(b.path)), others };
 }
 
 /** A subgroup belongs to the outermost group that has apps of its own, unless it is another environment. */
@@ -137,33 +135,38 @@ export function withoutReleaseJobs(apps: AppSummary[]): AppSummary[] {
   return apps.filter((it) => !it.job || !jobs.has(it.id));
 }
 
-export interface Health {
-  tone: Tone;
-  text: string;
-}
-
 /** Worst first. */
 const SEVERITY: Tone[] = ["bad", "warn", "wait", "info", "ok", "mute"];
 
-export function health(all: AppSummary[]): Health {
+/** The apps and groups of these environments. */
+export function subjectsOf(environments: ProjectEnvironment[]): ProblemSubject[] {
+  const groups = new Set(environments.flatMap(({ group, apps }) => [group, ...apps.map((app) => parentOf(app.id))]));
+  return [...environments.flatMap(({ apps }) => apps.map(appSubject)), ...[...groups].map((id) => ({ kind: "group", id }))];
+}
+
+/** The badge of these environments: their problems, or else what their apps are doing. */
+export function health(environments: ProjectEnvironment[], problems: ProblemIndex): Health {
+  const found = problems.about(subjectsOf(environments));
+  const badge = badgeOf(found);
+  if (badge) return badge;
+  const all = environments.flatMap((environment) => environment.apps);
   const apps = withoutReleaseJobs(all);
-  // A delayed app has failed to start.
-  const tones = failing(apps).map((it) => (it.status === "delayed" ? "bad" : tone(it.status)));
-  if (apps.some(isBlocked) && !tones.includes("bad")) return { tone: "bad", text: "Update blocked" };
-  for (const [worst, text] of [["bad", "failing"], ["warn", "degraded"], ["wait", "waiting"]] as const) {
-    const n = tones.filter((it) => it === worst).length;
-    if (n > 0) return { tone: worst, text: `${count(n, "app")} ${text}` };
-  }
   if (all.some((it) => it.status === "deploying")) return { tone: "info", text: "Deploying" };
   if (apps.some((it) => it.status === "waking")) return { tone: "info", text: "Waking" };
+  if (found.pending.some((problem) => problem.severity !== "notice")) return { tone: "info", text: "Checking" };
   if (apps.some((it) => it.status === "sleeping") && apps.every((it) => it.status !== "running")) return { tone: "mute", text: "Sleeping" };
   return apps.every((it) => it.status === "suspended") ? { tone: "mute", text: "Suspended" } : { tone: "ok", text: "Healthy" };
 }
 
-/** A broken preview does not make its project fail. */
-export function projectHealth({ environments }: Project): Health {
+/** The environments that a project's badge covers. A broken preview does not make its project fail. */
+export function mainEnvironments({ environments }: Project): ProjectEnvironment[] {
   const lasting = environments.filter((it) => !it.preview);
-  return health((lasting.length > 0 ? lasting : environments).flatMap((it) => it.apps));
+  return lasting.length > 0 ? lasting : environments;
+}
+
+export function worstProjectsFirst(projects: Project[], problems: ProblemIndex): Project[] {
+  const ranks = new Map(projects.map((project) => [project, SEVERITY.indexOf(health(mainEnvironments(project), problems).tone)]));
+  return projects.toSorted((a, b) => ranks.get(a)! - ranks.get(b)!);
 }
 
 /** The deployments that did more than scale any of these apps, in the given order. */

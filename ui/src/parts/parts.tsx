@@ -1,12 +1,14 @@
 // What all pages are made of.
 import type { ButtonHTMLAttributes, ComponentChildren } from "preact";
 import { useEffect, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { problems } from "../api/problems.ts";
 import { type Role, may } from "../api/session.ts";
-import type { AppInstances } from "../api/types.ts";
-import { type Said, type Tone, isBlocked, said, tone } from "../status.ts";
+import type { AppInstances, ProblemSubject } from "../api/types.ts";
+import { type Said, type Tone, said, tone } from "../status.ts";
 import { brief, type Difference } from "../lib/diff.ts";
 import { withoutWholeFiles } from "../lib/file-diff.ts";
 import { ago } from "../lib/format.ts";
+import { appSubject, badgeOf } from "../lib/problems.ts";
 import { Icon, type IconName } from "../kit/icon.tsx";
 
 export { Icon };
@@ -19,8 +21,20 @@ export const Chip = ({ tone, icon, children }: { tone: Tone; icon?: IconName; ch
   </span>
 );
 
+/** A subject's status, with the badge of its problems. It is green only if the problem list has nothing against it. */
+export function CheckedChip({ subject, check, tone, children }: { subject: ProblemSubject; check?: string; tone: Tone; children: ComponentChildren }) {
+  const found = problems.value.about([subject], check);
+  const badge = badgeOf(found);
+  return (
+    <span class="chips">
+      {badge && tone === "ok" ? <Chip tone="mute" icon="dot">{children}</Chip> : <Chip tone={tone}>{children}</Chip>}
+      {badge && found.freshness !== "loading" && <span title={found.attention.map((problem) => problem.title).join("\n")}><Chip tone={badge.tone}>{badge.text}</Chip></span>}
+    </span>
+  );
+}
+
 /** How an app is, in the server's words. */
-export const StatusChip = ({ of }: { of: Said }) => (isBlocked(of) ? <Chip tone="bad">Update blocked</Chip> : <Chip tone={tone(of.status)}>{said(of)}</Chip>);
+export const StatusChip = ({ of }: { of: Said & { id: string } }) => <CheckedChip subject={appSubject(of)} tone={tone(of.status)}>{said(of)}</CheckedChip>;
 
 /** How long ago something was. It goes on by itself: what stands around it is not drawn anew each second. */
 export const Ago = ({ time }: { time: string }) => <>{ago(time)}</>;

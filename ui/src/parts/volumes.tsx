@@ -13,7 +13,7 @@ import type { Tone } from "../status.ts";
 import { Ask, Typed, open } from "./actions.tsx";
 import { VolumeFate, hasPersistentVolume } from "./data-loss.tsx";
 import { TextInput } from "./input.tsx";
-import { Act, Card, Chip, Cli, Scroll } from "./parts.tsx";
+import { Act, Card, CheckedChip, Chip, Cli, Scroll } from "./parts.tsx";
 
 export const STATUSES: Record<string, { tone: Tone; word: string; hint?: string }> = {
   "in-use": { tone: "ok", word: "in use" },
@@ -43,7 +43,7 @@ export const VolumeTable = ({ of, showsApp }: { of: Volume[]; showsApp: boolean 
             <tr key={it.id}>
               <th scope="row"><code class="nowrap" title={it.id}>{volumeName(it.id)}</code><div class="hint">{it.paths.join(", ")}</div></th>
               {showsApp && <td><a href={appHref(it.app)}>{it.app}</a></td>}
-              <td class="changes"><Chip tone={status.tone}>{status.word}</Chip><div class="hint">{status.hint ?? REASONS[it.reason ?? ""]} {it.movingTo && `Moving to ${it.movingTo}. `}{it.expiresAt && `Expires ${clock(it.expiresAt)}.`}</div></td>
+              <td class="changes">{it.fault && <Chip tone="bad">{it.fault}</Chip>} {it.status !== "in-use" ? <Chip tone={status.tone}>{status.word}</Chip> : !it.fault && <CheckedChip subject={{ kind: "app", id: it.app }} check="volumes" tone={status.tone}>{status.word}</CheckedChip>}<div class="hint">{status.hint ?? REASONS[it.reason ?? ""]} {it.movingTo && `Moving to ${it.movingTo}. `}{it.expiresAt && `Expires ${clock(it.expiresAt)}.`}</div></td>
               <td><a href={href(`/node/${encodeURIComponent(it.node)}`)}>{it.node}</a></td>
               <td class="num">{it.usedBytes == null ? "–" : mib(Math.ceil(it.usedBytes / 2 ** 20))}</td>
               <td class="num">{mib(it.size)}</td>

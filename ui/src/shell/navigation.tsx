@@ -1,8 +1,10 @@
 // The main navigation, and the tabs of its entries.
 import { signal } from "@preact/signals";
-import { active, waiting } from "../api/store.ts";
+import { problems } from "../api/problems.ts";
+import { active } from "../api/store.ts";
 import { Icon } from "../kit/icon.tsx";
 import { PageTabs } from "../kit/tabs.tsx";
+import { badgeOf } from "../lib/problems.ts";
 import { ABOUT, ENTRIES, entryOf, pagesOf } from "./places.ts";
 import { href, path } from "./router.ts";
 
@@ -11,7 +13,6 @@ export const isMenuOpen = signal(false);
 
 export function Navigation() {
   const current = entryOf(path.value);
-  const badges: Record<string, [number, string]> = { Apps: [waiting.value.length, "waiting"], Deployments: [active.value.size, "in progress"] };
   const hide = (): void => {
     isMenuOpen.value = false;
   };
@@ -19,13 +20,13 @@ export function Navigation() {
     <nav aria-label="Main" id="menu" class={isMenuOpen.value ? "open" : ""}>
       <ul>
         {ENTRIES.map((it, at) => {
-          const [n, what] = badges[it.name] ?? [0, ""];
           return [
             it.section && it.section !== ENTRIES[at - 1]?.section && <li key={`${it.section}:`} class="section" aria-hidden="true">{it.section}</li>,
             <li key={it.name}>
               <a href={href(it.page)} onClick={hide} aria-current={it === current ? "page" : undefined}>
                 <Icon name={it.icon} />{it.name}
-                {n > 0 && <span class="badge" title={`${n} ${what}`}>{n}<span class="vh"> {what}</span></span>}
+                {it.page === "/problems" && <ProblemCount />}
+                {it.page === "/deployments" && active.value.size > 0 && <Badge sign={active.value.size} text={`${active.value.size} in progress`} />}
               </a>
             </li>,
           ];
@@ -34,6 +35,16 @@ export function Navigation() {
       </ul>
     </nav>
   );
+}
+
+const Badge = ({ sign, text, tone = "" }: { sign: number | string; text: string; tone?: string }) => (
+  <span class={`badge ${tone}`} title={text}><span aria-hidden="true">{sign}</span><span class="vh">{text}</span></span>
+);
+
+function ProblemCount() {
+  const found = problems.value.whole;
+  const badge = badgeOf(found);
+  return badge && badge.tone !== "mute" ? <Badge sign={found.attention.length || "?"} {...badge} /> : null;
 }
 
 /** The tabs of the entry that `page` belongs to. */

@@ -26,6 +26,8 @@ export const ENTRIES: Entry[] = [
     { name: "Services", page: "/services", key: "b", of: ["/services"] },
     { name: "Waiting", page: "/waiting", key: "w", of: ["/waiting"] },
   ] },
+  { section: "", icon: "warn", name: "Problems", page: "/problems", key: "x", of: ["/problems"] },
+  { section: "", icon: "activity", name: "Activity", page: "/activity", key: "y", of: ["/activity"] },
   { section: "Deliver", icon: "deployments", name: "Deployments", page: "/deployments", key: "d", of: ["/deployments", "/deployment/"], tabs: [
     { name: "Locks", page: "/locks", key: "l", of: ["/locks"] },
   ] },
@@ -37,6 +39,7 @@ export const ENTRIES: Entry[] = [
   { section: "Operate", icon: "cluster", name: "Cluster", page: "/cluster", key: "c", of: ["/cluster"], tabs: [
     { name: "Nodes", page: "/nodes", key: "n", of: ["/nodes", "/node/"] },
     { name: "Events", page: "/events", key: "e", of: ["/events"] },
+    { name: "Notifications", page: "/notifications", key: "m", of: ["/notifications"] },
   ] },
   { section: "Operate", icon: "cost", name: "Cost", page: "/cost", key: "o", of: ["/cost"] },
   { section: "Operate", icon: "access", name: "Access", page: "/access", key: "t", of: ["/access", "/tokens", "/policies", "/audit"] },

@@ -38,6 +38,9 @@ const EventsPage = later("Events", () => operations().then((it) => it.EventsPage
 const JobsPage = later("Jobs", () => operations().then((it) => it.JobsPage));
 const NodePage = later("Node", () => operations().then((it) => it.NodePage));
 const NodesPage = later("Nodes", () => operations().then((it) => it.NodesPage));
+const ActivityPage = later("Activity", () => operations().then((pages) => pages.ActivityPage));
+const NotificationsPage = later("Notifications", () => operations().then((pages) => pages.NotificationsPage));
+const ProblemsPage = later("Problems", () => operations().then((pages) => pages.ProblemsPage));
 const RoutesPage = later("Routes", () => operations().then((it) => it.RoutesPage));
 const ServicesPage = later("Services", () => operations().then((it) => it.ServicesPage));
 const WaitingPage = later("Waiting", () => operations().then((it) => it.WaitingPage));
@@ -101,6 +104,9 @@ function Page() {
   // Older links to the list of apps have no path, only a filter.
   if (here === "/apps" || here === "/") return <AppsPage />;
   if (here === "/cluster") return <ClusterPage />;
+  if (here === "/activity") return <ActivityPage />;
+  if (here === "/notifications") return <NotificationsPage />;
+  if (here === "/problems") return <ProblemsPage />;
   if (here === "/jobs") return <JobsPage />;
   if (here === "/services") return <ServicesPage />;
   if (here === "/routes") return <RoutesPage />;

@@ -6,7 +6,7 @@ import { may } from "../../api/session.ts";
 import { type App, app, summary } from "../../api/store.ts";
 import type { AppSingle, AppSummary, Evidence, Explanation } from "../../api/types.ts";
 import { watch } from "../../api/store.ts";
-import { likelyCause } from "../../lib/attention.ts";
+import { likelyCause } from "../../lib/likely-cause.ts";
 import { parentOf } from "../../lib/paths.ts";
 import { usePolled } from "../../lib/poll.ts";
 import { changing } from "../../parts/actions.tsx";

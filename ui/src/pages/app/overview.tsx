@@ -7,6 +7,7 @@ import { cli, word } from "../../lib/cli.ts";
 import { ago, clock, count, figure, mib, short } from "../../lib/format.ts";
 import { plain } from "../../lib/lines.ts";
 import { usePolled } from "../../lib/poll.ts";
+import { appSubject } from "../../lib/problems.ts";
 import { changing, resetDelay } from "../../parts/actions.tsx";
 import { Blocked, useRunningDefinition } from "../../parts/blocked.tsx";
 import { hasPersistentVolume } from "../../parts/data-loss.tsx";
@@ -17,9 +18,10 @@ import { Steps } from "../../parts/steps.tsx";
 import { AppVolumes } from "../../parts/volumes.tsx";
 import { appHref, href } from "../../shell/router.ts";
 import { isAtRest } from "../../status.ts";
+import { ActivityCard } from "../activity/card.tsx";
 import { AppBackups } from "../data/backups.tsx";
-import { LastRestore, takeSnapshot } from "../data/dialogs.tsx";
-import { AppRecovery } from "../data/recovery.tsx";
+import { takeSnapshot } from "../data/dialogs.tsx";
+import { ProblemsAbout } from "../problems/cards.tsx";
 import { ServiceCard, UsedServices } from "../services/parts.tsx";
 import { Variables } from "../variables/variables.tsx";
 import type { Part } from "./app.tsx";
@@ -44,7 +46,7 @@ export function Overview({ app, why, how }: Part) {
   return (
     <div class="two">
       <div class="col">
-        <AppRecovery id={app.id} />
+        <ProblemsAbout subjects={[appSubject(app)]} />
         <Blocked how={how} />
         {isFailing && failure}
         {why && how.waits && (
@@ -70,12 +72,7 @@ export function Overview({ app, why, how }: Part) {
         <Autoscaling app={app} />
         <Variables app={app} />
         <AppVolumes id={app.id} app={app} hasData={hasData}>
-          {hasData && (
-            <>
-              <LastRestore app={app.id} />
-              <p class="row"><Act class="small" onClick={() => takeSnapshot(app.id)}>Take snapshot</Act><a href={href("/data", { filter: app.id })}>Snapshots of this app</a></p>
-            </>
-          )}
+          {hasData && <p class="row"><Act class="small" onClick={() => takeSnapshot(app.id)}>Take snapshot</Act><a href={href("/data", { filter: app.id })}>Snapshots of this app</a></p>}
         </AppVolumes>
         {hasData && <AppBackups id={app.id} />}
         {isWell && failure}
@@ -96,6 +93,7 @@ export function Overview({ app, why, how }: Part) {
           {!labels.every(isOwn) && <details><summary>Ekiden settings</summary><Labels of={labels.filter((it) => !isOwn(it))} /></details>}
           <Cli line={cli.app(app.id)} />
         </Card>
+        <ActivityCard path={app.id} />
       </div>
     </div>
   );

@@ -1,4 +1,4 @@
-// An app's public URLs with their traffic, and the problems of its routes and certificates.
+// An app's public URLs with their traffic.
 import { useResource } from "../../api/resource.ts";
 import type { App } from "../../api/store.ts";
 import type { CertificateList, RouteList } from "../../api/types.ts";
@@ -11,21 +11,19 @@ export function AppRoutes({ app: { id } }: { app: App }) {
   const query = new URLSearchParams({ app: id });
   const { value, error } = useResource<RouteList>(`/v3/routes?${query}`);
   const routes = value?.routes.filter((it) => it.app === id) ?? [];
-  const problems = value?.problems.filter((it) => it.app === id) ?? [];
   const certificates = useResource<CertificateList>(routes.length > 0 ? `/v3/certificates?${query}` : undefined).value?.certificates ?? [];
   if (error && error.status >= 500) return <Card title="URLs"><p class="wrong">Cannot list the routes: {error.message}</p></Card>;
-  if (routes.length + problems.length === 0) return null;
+  if (routes.length === 0) return null;
   return (
     <Card title="URLs" aside="traffic of the last minute" actions={<a href={href("/routes", { filter: id })}>Certificates</a>}>
-      {problems.map((it) => <div key={it.message} class="notice"><Icon name="warn" /><p><Message text={it.message} /></p></div>)}
-      {certificates.filter((it) => it.status !== "valid" && it.status !== "unused").map((it) => (
+      {certificates.filter((it) => it.status === "pending").map((it) => (
         <div key={`${it.name} ${it.secret}`} class="notice">
           <Icon name="warn" />
           <p><strong>The certificate of {it.name} is {it.status}.</strong> <Message text={certificateNote(it)} /></p>
           <Renew of={it} />
         </div>
       ))}
-      {routes.length > 0 && <RouteTable routes={routes} showsApp={false} />}
+      <RouteTable routes={routes} showsApp={false} />
     </Card>
   );
 }

@@ -3,14 +3,14 @@ import { computed } from "@preact/signals";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { may } from "../../api/session.ts";
 import { appsChanged, everything, ids, isLoaded, summary } from "../../api/store.ts";
-import { needsAttention } from "../../lib/attention.ts";
 import { cli } from "../../lib/cli.ts";
 import { passes, toggleStatus } from "../../lib/filter.ts";
-import { count, figure, imageName, mib, nextRun } from "../../lib/format.ts";
+import { figure, imageName, mib, nextRun } from "../../lib/format.ts";
 import { absolute, treeOrder } from "../../lib/paths.ts";
 import { later } from "../../parts/later.tsx";
 import { Ago, Card, Cli, Empty, HealthBar, Heading, Icon, Scroll, StatusChip } from "../../parts/parts.tsx";
 import { LockChips } from "../../parts/locks.tsx";
+import { ProblemBanner } from "../../parts/problem-banner.tsx";
 import { SectionTabs } from "../../shell/navigation.tsx";
 import { appHref, href, parameter, setParameters } from "../../shell/router.ts";
 import { WORDS, capital, tone } from "../../status.ts";
@@ -46,7 +46,6 @@ export function AppsPage() {
   const closed = new Set(parameter("closed").split(",").filter(Boolean));
   const rows = isFlat ? shown.map((id) => ({ app: id, depth: 0 })) : tree(shown.toSorted(treeOrder), filter ? new Set() : closed);
   const all = ids.value.length;
-  const failing = [...counts.value].reduce((sum, [word, n]) => sum + (needsAttention(word) ? n : 0), 0);
   const group = absolute(/^group:(\/\S+)$/.exec(filter.trim())?.[1] ?? "");
   const pods = everything.value.filter((it) => it.kind === "pod" && passes(it, filter));
   return (
@@ -61,7 +60,7 @@ export function AppsPage() {
         {may("deployer") && <a class="button primary" href={href("/new")}>New app</a>}
       </Heading>
       <SectionTabs page="/apps" />
-      {failing > 0 && !filter && <div class="notice"><Icon name="warn" /><p>{count(failing, "app")} {failing === 1 ? "needs" : "need"} attention. <a href={href("/cluster")}>Show the causes</a></p></div>}
+      {!filter && <ProblemBanner />}
       {all > 0 && (
         <div class="row" role="search">
           <label class="row">
@@ -177,7 +176,7 @@ function AppRow({ id, depth }: { id: string; depth: number }) {
         <a href={appHref(id)}>{depth > 0 ? id.slice(id.lastIndexOf("/") + 1) : id}</a>
       </th>
       <td>
-        <span class="row"><StatusChip of={isLong ? { status: it.status } : it} /><LockChips id={id} /></span>
+        <span class="row"><StatusChip of={isLong ? { id, status: it.status } : it} /><LockChips id={id} /></span>
         {isLong && <div class="hint reason" title={it.reason}>{clip(it.reason ?? "")}</div>}
         {isBad && it.lastFailure && !/^exited with code \d+$/.test(it.lastFailure.message) && <div class="hint reason opt">{clip(it.lastFailure.message)}</div>}
       </td>

@@ -1,6 +1,7 @@
 // Scheduled backups of apps' data: their status, and the dialog that sets a schedule.
 import { useState } from "preact/hooks";
 import { appPath } from "../../api/client.ts";
+import { problems } from "../../api/problems.ts";
 import { type Resource, mutate, useResource } from "../../api/resource.ts";
 import { summary, touch } from "../../api/store.ts";
 import type { AppBackup, BackupList, DeploymentResult, VolumeList } from "../../api/types.ts";
@@ -11,7 +12,7 @@ import { Table } from "../../kit/table.tsx";
 import { word } from "../../lib/cli.ts";
 import { clock, count, nextRun, sentence, timeZone } from "../../lib/format.ts";
 import { Ask, Message, open } from "../../parts/actions.tsx";
-import { Act, Ago, Card, Chip, Cli, Heading, Icon } from "../../parts/parts.tsx";
+import { Act, Ago, Card, CheckedChip, Cli, Heading } from "../../parts/parts.tsx";
 import { href } from "../../shell/router.ts";
 import type { Tone } from "../../status.ts";
 import { appsWithData } from "./dialogs.tsx";
@@ -29,21 +30,14 @@ export function useBackups(app?: string): Resource<AppBackup[]> {
   return { value: value?.backups, error };
 }
 
-const isMissing = ({ status }: AppBackup): boolean => status === "late" || status === "failed";
+/** The check in the problem list that covers backups. */
+const CHECK = "data";
 
-/** Backups are taken, but cannot be restored. */
-const isUnusable = (backup: AppBackup): boolean => !isMissing(backup) && backup.verification?.status === "failed";
+export const BackupChip = ({ of: { app, status } }: { of: Pick<AppBackup, "app" | "status"> }) => (
+  <CheckedChip subject={{ kind: "app", id: app }} check={CHECK} tone={TONES[status] ?? "mute"}>{status === "ok" ? "up to date" : status}</CheckedChip>
+);
 
-export const isBackupFailing = (backup: AppBackup): boolean => isMissing(backup) || isUnusable(backup);
-
-export const BackupChip = ({ of }: { of: AppBackup }) =>
-  isUnusable(of) ? <Chip tone="bad">failed verification</Chip> : <Chip tone={TONES[of.status] ?? "mute"}>{of.status === "ok" ? "up to date" : of.status}</Chip>;
-
-export const BackupReason = ({ of }: { of: AppBackup }) => <Message text={of.reason ? sentence(of.reason, "") : ""} />;
-
-/** Why the backups need attention. */
-export const BackupProblem = ({ of }: { of: AppBackup }) =>
-  isUnusable(of) ? <Message text={sentence(of.verification?.reason ?? "", "")} /> : <BackupReason of={of} />;
+const BackupReason = ({ of }: { of: AppBackup }) => <Message text={of.reason ? sentence(of.reason, "") : ""} />;
 
 export const LastBackup = ({ of: { app, lastTaken } }: { of: AppBackup }) =>
   lastTaken ? <a class="nowrap" title={clock(lastTaken)} href={href("/data", { filter: app })}><Ago time={lastTaken} /></a> : <span class="muted">none yet</span>;
@@ -52,7 +46,7 @@ const Schedule = ({ of: { schedule } }: { of: AppBackup }) => <>{PRESETS.get(sch
 
 export function BackupsPage() {
   const { value, error } = useBackups();
-  const rows = value?.toSorted((a, b) => Number(isBackupFailing(b)) - Number(isBackupFailing(a)));
+  const rows = value && problems.value.worstFirst(value, (backup) => ({ kind: "app", id: backup.app }), CHECK);
   return (
     <>
       <Heading title="Backups" aside={rows && rows.length > 0 && `${rows.length}`}>
@@ -85,20 +79,15 @@ export function AppBackups({ id }: { id: string }) {
   const backup = value?.find((it) => it.app === id);
   const action = value && <Act class="small" onClick={() => scheduleBackups(id)}>{backup ? "Change schedule" : "Schedule backups"}</Act>;
   return (
-    <Card title="Backups" tone={backup && isBackupFailing(backup) ? "evidence" : ""} actions={action}>
+    <Card title="Backups" actions={action}>
       {!value ? <Loading error={error} /> : !backup ? <p class="muted">This app's data is not backed up on a schedule.</p> : (
-        <>
-          <dl class="kv">
-            <dt>Status</dt><dd><BackupChip of={backup} /> <BackupReason of={backup} /></dd>
-            <dt>Last backup</dt><dd><LastBackup of={backup} /></dd>
-            <dt>Verification</dt><dd><BackupsVerification of={backup.verification} /></dd>
-            <dt>Schedule</dt><dd><Schedule of={backup} /> ({backup.zone}), keeping {count(backup.keep, "backup")}</dd>
-            {backup.next && <><dt>Next</dt><dd>{nextRun(backup.next, backup.zone)}</dd></>}
-          </dl>
-          {backup.onlyOnNode && (
-            <div class="notice"><Icon name="warn" /><p>The last backup is stored only on {backup.onlyOnNode}, so losing that node loses both the data and its backup. Configure a shared snapshot store.</p></div>
-          )}
-        </>
+        <dl class="kv">
+          <dt>Status</dt><dd><BackupChip of={backup} /> <BackupReason of={backup} /></dd>
+          <dt>Last backup</dt><dd><LastBackup of={backup} />{backup.onlyOnNode && `, only on ${backup.onlyOnNode}`}</dd>
+          <dt>Verification</dt><dd><BackupsVerification of={backup.verification} /></dd>
+          <dt>Schedule</dt><dd><Schedule of={backup} /> ({backup.zone}), keeping {count(backup.keep, "backup")}</dd>
+          {backup.next && <><dt>Next</dt><dd>{nextRun(backup.next, backup.zone)}</dd></>}
+        </dl>
       )}
     </Card>
   );

@@ -1,9 +1,9 @@
-// The dialogs that take, restore and remove data snapshots, and the progress of a restore.
+// The dialogs that take, restore and remove data snapshots.
 import { useRef, useState } from "preact/hooks";
 import { ask, encodeId } from "../../api/client.ts";
 import { mutate, useResource } from "../../api/resource.ts";
 import { everything, ids, touch } from "../../api/store.ts";
-import type { DataList, DataSnapshot, Import, VolumeList } from "../../api/types.ts";
+import type { DataList, DataSnapshot, Import, RecoveryList, VolumeList } from "../../api/types.ts";
 import { Check, Choice, Field } from "../../kit/fields.tsx";
 import { Loading } from "../../kit/loading.tsx";
 import { word } from "../../lib/cli.ts";
@@ -11,9 +11,7 @@ import { clock } from "../../lib/format.ts";
 import { absolute, isWithin, parentOf } from "../../lib/paths.ts";
 import { retention, volumeName } from "../../lib/volumes.ts";
 import { Ask, Typed, open } from "../../parts/actions.tsx";
-import { Act, Ago, Chip } from "../../parts/parts.tsx";
 import { appHref, go, href } from "../../shell/router.ts";
-import { useRecovery } from "./recovery.tsx";
 import { type SettingName, hasSetting } from "../../lib/settings.ts";
 import { type Outcome, outcomeOf } from "../../lib/notices.ts";
 
@@ -76,7 +74,7 @@ function Restore({ snapshot }: { snapshot: DataSnapshot }) {
   const [chosen, choose] = useState(snapshot.app);
   const [typed, setTyped] = useState("");
   const [isOff, setOff] = useState(false);
-  const lacking = useRecovery("/").steps.filter((it) => it.kind.startsWith("data-"));
+  const lacking = useResource<RecoveryList>("/v3/recovery").value?.steps.filter((it) => it.kind.startsWith("data-")) ?? [];
   const withData = value ? new Set([...appsWithData(value, "dataRestore"), ...lacking.map((it) => it.id)]) : [];
   const apps = [...withData].filter((it) => isWithin(it, parentOf(snapshot.name)));
   const app = apps.includes(chosen) ? chosen : "";
@@ -122,25 +120,5 @@ function Remove({ snapshot: { id, name, taken } }: { snapshot: DataSnapshot }) {
       <p>This removes the snapshot from {clock(taken)} from every node. Apps that were restored from it keep their data.</p>
       <Typed name={name} typed={typed} onTyped={setTyped} />
     </Ask>
-  );
-}
-
-const IMPORT_TONES = { running: "info", succeeded: "ok", failed: "bad" } as const;
-
-/** The progress or the result of an app's last restore, if it has had one. */
-export function LastRestore({ app }: { app: string }) {
-  const it = useResource<Import>(importPath(app), 2000).value;
-  if (!it) return null;
-  const cancel = (): void => open(() => (
-    <Ask title={`Cancel the restore of ${app}`} verb="Cancel restore" dismiss="Keep restoring" danger line={() => `ekiden data cancel ${word(app)}`} run={async () => void await mutate("DELETE", importPath(app))}>
-      <p>The app restarts on its previous volumes.</p>
-    </Ask>
-  ));
-  return (
-    <p class="row" role="status">
-      <Chip tone={IMPORT_TONES[it.status as keyof typeof IMPORT_TONES] ?? "mute"}>Restore {it.status === "running" ? "in progress" : it.status}</Chip>
-      <span>From {it.snapshot?.replace(/@(.+)$/, (_, time: string) => ` of ${clock(time)}`) ?? "empty volumes"}, started <Ago time={it.startedAt} />{it.error ?? it.progress ? `: ${it.error ?? it.progress}` : "."}</span>
-      {it.status === "running" && <Act class="small danger" onClick={cancel}>Cancel restore</Act>}
-    </p>
   );
 }

@@ -1,8 +1,7 @@
 // Deployments as a table.
 import { type Deployment, deployments } from "../../api/store.ts";
-import { requester } from "../../lib/attention.ts";
 import { ago, clock, count, span } from "../../lib/format.ts";
-import { displayStatus, isRollback, wasRolledBack } from "../../lib/history.ts";
+import { displayStatus, isRollback, wasRolledBack, requester } from "../../lib/history.ts";
 import { Ago, Chip, Scroll, Words } from "../../parts/parts.tsx";
 import { DeploymentActions } from "../../parts/rollback.tsx";
 import { RESULTS, waits } from "../../parts/steps.tsx";

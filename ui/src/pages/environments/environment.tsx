@@ -63,7 +63,7 @@ function Row({ of, app: { id, status, image, services, serviceAddress, addresses
   return (
     <tr>
       <th scope="row">{how?.kind === "pod" ? name : <a href={appHref(id)}>{name}</a>}</th>
-      <td><StatusChip of={how ?? { status }} /></td>
+      <td><StatusChip of={how ?? { id, status }} /></td>
       <td class="image"><code>{image ?? "–"}</code></td>
       <td class="endpoints">
         {urls?.map((it) => <div key={it}><Url of={it} /></div>)}

@@ -4,12 +4,12 @@ import { nodes } from "../../api/store.ts";
 import type { Node } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
 import { clock, count, figure, mib, short } from "../../lib/format.ts";
-import { labelOf } from "../../lib/labels.ts";
 import { usePolled } from "../../lib/poll.ts";
 import { Charts } from "../../parts/charts.tsx";
 import { Ago, Card, Chip, Cli, Empty, Heading, Scroll } from "../../parts/parts.tsx";
 import { appHref, href } from "../../shell/router.ts";
 import { taskState } from "../app/instances.tsx";
+import { ProblemsAbout } from "../problems/cards.tsx";
 import { Draining, NodeActions } from "./drain.tsx";
 import { Meters, NodeChip, Orphans } from "./nodes.tsx";
 
@@ -33,12 +33,8 @@ export function NodePage({ name }: { name: string }) {
         : it.reason ? `Degraded: ${it.reason}.`
         : `${count(it.nInstances, "instance")}; ${figure(it.capacity.cpus - it.used.cpus)} CPU and ${mib(it.capacity.mem - it.used.mem)} of memory are free.`}
       </p>
+      <ProblemsAbout subjects={[{ kind: "node", id: name }]} />
       {it.cordon?.drain && <Draining of={it} />}
-      {(it.conditions ?? []).length > 0 && (
-        <Card title="Conditions">
-          <dl class="kv">{it.conditions!.map((of) => [<dt key={of.name}>{labelOf(of.name)}</dt>, <dd key={`${of.name}.`}>{of.message}{of.since && <> <span class="muted">since {clock(of.since)}</span></>}</dd>])}</dl>
-        </Card>
-      )}
       <div class="two">
         <Card title="Instances" aside={String(tasks.length)}>
           {tasks.length === 0 ? <Empty>No instances.</Empty> : (

@@ -10,7 +10,7 @@ import { ago, clock, count, figure, mib, short } from "../../lib/format.ts";
 import { labelOf } from "../../lib/labels.ts";
 import { usePolled } from "../../lib/poll.ts";
 import { removeOrphan } from "../../parts/actions.tsx";
-import { Act, Bar, Card, Chip, Cli, Empty, Heading, Scroll } from "../../parts/parts.tsx";
+import { Act, Bar, Card, CheckedChip, Cli, Empty, Heading, Scroll } from "../../parts/parts.tsx";
 import { SectionTabs } from "../../shell/navigation.tsx";
 import { appHref, href, parameter, setParameters } from "../../shell/router.ts";
 import type { Tone } from "../../status.ts";
@@ -20,7 +20,7 @@ import { RebalanceButton } from "./rebalance.tsx";
 
 const TONES: Record<string, Tone> = { ready: "ok", cordoned: "wait", draining: "warn", degraded: "warn", silent: "bad", lost: "bad" };
 
-export const NodeChip = ({ of }: { of: Node }) => <Chip tone={TONES[of.status] ?? "mute"}>{labelOf(of.status)}{of.lostSince ? ` ${ago(of.lostSince)}` : ""}</Chip>;
+export const NodeChip = ({ of }: { of: Node }) => <CheckedChip subject={{ kind: "node", id: of.name }} tone={TONES[of.status] ?? "mute"}>{labelOf(of.status)}{of.lostSince ? ` ${ago(of.lostSince)}` : ""}</CheckedChip>;
 
 /** The app whose instances are shown together. */
 const marked = signal("");

@@ -1,22 +1,23 @@
 // The apps, jobs and services of a project's environment.
+import { problems } from "../../api/problems.ts";
 import { useResource } from "../../api/resource.ts";
 import { locks } from "../../api/store.ts";
 import type { AppSummary, BackupList } from "../../api/types.ts";
-import { failing, needsAttention } from "../../lib/attention.ts";
 import { clock } from "../../lib/format.ts";
+import { appSubject } from "../../lib/problems.ts";
 import { type ProjectEnvironment, withoutReleaseJobs } from "../../lib/projects.ts";
 import { hasSetting, setting } from "../../lib/settings.ts";
-import { Ago, Card, Chip, StatusChip } from "../../parts/parts.tsx";
+import { Ago, Card, StatusChip } from "../../parts/parts.tsx";
 import { appHref, href } from "../../shell/router.ts";
 import { job } from "../app/headline.ts";
-import { BackupChip, BackupProblem, LastBackup, isBackupFailing } from "../data/backups.tsx";
+import { BackupChip, LastBackup } from "../data/backups.tsx";
 import { AppName } from "./parts.tsx";
 
 const isService = (it: AppSummary): boolean => hasSetting(it, "backingService");
 
 export function Apps({ of: { apps, group } }: { of: ProjectEnvironment }) {
   const own = withoutReleaseJobs(apps).filter((it) => !isService(it));
-  const sorted = [...new Set([...failing(own), ...own.filter((it) => !it.job), ...own])];
+  const sorted = problems.value.worstFirst(own.toSorted((a, b) => Number(!!a.job) - Number(!!b.job)), appSubject);
   if (sorted.length === 0) return null;
   return (
     <Card title="Apps" aside={`${sorted.length}`}>
@@ -26,7 +27,6 @@ export function Apps({ of: { apps, group } }: { of: ProjectEnvironment }) {
             <div class="what">
               <span><AppName of={it} group={group} />{it.job && <span class="tag">job</span>}{isPinned(it) && <span class="tag">pinned</span>}</span>
               {it.job ? <span class="hint">{job(it.job)}</span> : <code class="hint one-line" title={image(it)}>{image(it)}</code>}
-              {!it.job && it.lastFailure && needsAttention(it.status) && it.status !== "waiting" && <span class="wrong">{it.lastFailure.message}</span>}
             </div>
             <div class="state">
               <StatusChip of={it} />
@@ -83,12 +83,11 @@ function Backups({ app, all }: { app: string; all: BackupList }) {
         <span class="hint">
           Backups <BackupChip of={scheduled} /> {scheduled.lastTaken ? <>last <LastBackup of={scheduled} /></> : scheduled.next && `first at ${clock(scheduled.next)}`}
           {scheduled.onlyOnNode && <span class="caution"> only on {scheduled.onlyOnNode}</span>}
-          {isBackupFailing(scheduled) && <> <BackupProblem of={scheduled} /></>}
         </span>
       )}
       {continuous && (
         <span class="hint">
-          Continuous backup <Chip tone={continuous.status === "ok" ? "ok" : continuous.status === "failed" ? "bad" : "mute"}>{continuous.status === "ok" ? "up to date" : continuous.status}</Chip>
+          Continuous backup <BackupChip of={continuous} />
           {" "}{continuous.until && <>restorable up to <Ago time={continuous.until} /> </>}{continuous.reason}
         </span>
       )}

@@ -1,4 +1,4 @@
-// The deploys of a project's environment.
+// The last deploy of a project's environment.
 import { ask } from "../../api/client.ts";
 import type { Deployment } from "../../api/store.ts";
 import type { AppSummary } from "../../api/types.ts";
@@ -11,9 +11,7 @@ import { Shown } from "../../parts/origin.tsx";
 import { Card } from "../../parts/parts.tsx";
 import { Steps } from "../../parts/steps.tsx";
 import { appHref, href } from "../../shell/router.ts";
-import { DeployByline, HealthChip, HealthIcon, deployResult, deployTitle } from "./parts.tsx";
-
-const OTHERS_MAX = 5;
+import { DeployByline, HealthChip, deployResult, deployTitle } from "./parts.tsx";
 
 export function LastDeploy({ of, apps }: { of: Deployment; apps: AppSummary[] }) {
   const [isRunning, hasFailed] = [of.status === "running", of.status === "failed"];
@@ -42,20 +40,3 @@ export function LastDeploy({ of, apps }: { of: Deployment; apps: AppSummary[] })
     </Card>
   );
 }
-
-export const OtherDeploys = ({ of }: { of: Deployment[] }) =>
-  of.length === 0 ? null : (
-    <Card title="Other deploys">
-      <ul class="project-rows earlier">
-        {of.slice(0, OTHERS_MAX).map((it) => (
-          <li key={it.id}>
-            <HealthIcon of={deployResult(it)} />
-            <div class="what">
-              <a class="one-line" href={href(`/deployment/${it.id}`)} title={deployTitle(it)}>{deployTitle(it)}</a>
-              <span class="hint"><DeployByline of={it} /></span>
-            </div>
-          </li>
-        ))}
-      </ul>
-    </Card>
-  );

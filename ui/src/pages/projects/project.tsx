@@ -1,8 +1,9 @@
 // One project: an environment's URLs, apps, services and deploys.
+import { problems } from "../../api/problems.ts";
 import { deployments, everything } from "../../api/store.ts";
 import type { Route } from "../../api/types.ts";
 import { isWithin } from "../../lib/paths.ts";
-import { type Project, type ProjectEnvironment, deploysOf, environmentLabel, health, isFirstDeploy, lastDeploy, locate } from "../../lib/projects.ts";
+import { type Project, type ProjectEnvironment, deploysOf, environmentLabel, health, isFirstDeploy, lastDeploy, locate, subjectsOf } from "../../lib/projects.ts";
 import { environmentTargets } from "../../lib/rollback.ts";
 import { environmentHref, lasts } from "../../parts/environments.tsx";
 import { Held, Link } from "../../parts/locks.tsx";
@@ -10,8 +11,10 @@ import { Managed } from "../../parts/managed.tsx";
 import { Act, Card, Empty, Heading, Icon } from "../../parts/parts.tsx";
 import { rollBack } from "../../parts/planned-rollback.tsx";
 import { href, projectHref } from "../../shell/router.ts";
+import { ActivityCard } from "../activity/card.tsx";
+import { ProblemsAbout } from "../problems/cards.tsx";
 import { Apps, Services } from "./contents.tsx";
-import { LastDeploy, OtherDeploys } from "./deploys.tsx";
+import { LastDeploy } from "./deploys.tsx";
 import { HealthChip, HealthIcon, type Overview, ShortUrl, canOpen, routesOf, useProjects } from "./parts.tsx";
 
 export function ProjectPage({ path }: { path: string }) {
@@ -51,7 +54,7 @@ function Environment({ all, project, of }: { all: Overview; project: Project; of
     <>
       <div class="row head-row">
         <Heading title={name} />
-        <span role="status"><HealthChip of={health(apps)} /></span>
+        <span role="status"><HealthChip of={health([of], problems.value)} /></span>
         <span class="row end toolbar">
           {site && <a class="button primary" href={site.url} target="_blank" rel="noreferrer noopener"><Icon name="open" />Open</a>}
           {targets.length > 0 && <Act onClick={() => rollBack(`Roll back ${name}${hasEnvironments ? ` (${environmentLabel(project, of)})` : ""}`, targets)}><Icon name="undo" />Roll back</Act>}
@@ -62,7 +65,7 @@ function Environment({ all, project, of }: { all: Overview; project: Project; of
           <ul class="tabs environment-tabs">
             {project.environments.map((it) => (
               <li key={it.group}>
-                <a href={projectHref(it.group)} aria-current={it === of ? "page" : undefined}><HealthIcon of={health(it.apps)} />{environmentLabel(project, it)}{it.preview && <span class="tag">preview</span>}</a>
+                <a href={projectHref(it.group)} aria-current={it === of ? "page" : undefined}><HealthIcon of={health([it], problems.value)} />{environmentLabel(project, it)}{it.preview && <span class="tag">preview</span>}</a>
               </li>
             ))}
           </ul>
@@ -73,16 +76,18 @@ function Environment({ all, project, of }: { all: Overview; project: Project; of
       {directories.map((it) => <Managed key={`${it.name} ${it.environment}`} by={it} covers={covers} />)}
       <div class="two project">
         <div class="col">
+          <ProblemsAbout subjects={subjectsOf([of])} showsLogs />
           {last && <LastDeploy of={last} apps={apps} />}
           <Apps of={of} />
           <Services of={of} />
         </div>
         <div class="col">
           <Urls routes={routes} group={group} />
-          <OtherDeploys of={history.filter((it) => it !== last)} />
+          <ActivityCard path={group} shows={({ app }) => !nested.some((other) => isWithin(app ?? "", other.group))} />
           <Card title="More in this group" aside={<code>{group}</code>}>
             <p class="links">
               <a href={href("/apps", { filter: `group:${group}` })}>Group actions</a>
+              <a href={href("/deployments", { app: `${group}/` })}>Deploy history</a>
               <a href={href("/secrets", { filter: group })}>Secrets</a>
               <a href={href("/data", { filter: group })}>Snapshots</a>
               <a href={href("/events", { filter: group })}>Events</a>

@@ -1,14 +1,16 @@
 // The landing page: every project with its health, URLs and last deploy.
+import { problems } from "../../api/problems.ts";
 import { may, session } from "../../api/session.ts";
 import { deployments } from "../../api/store.ts";
 import type { AppSummary, Route } from "../../api/types.ts";
-import { failing } from "../../lib/attention.ts";
 import { count } from "../../lib/format.ts";
-import { type Project, deploysOf, environmentLabel, health, lastDeploy, projectHealth, withoutReleaseJobs } from "../../lib/projects.ts";
+import { appSubject } from "../../lib/problems.ts";
+import { type Project, deploysOf, environmentLabel, health, lastDeploy, mainEnvironments, subjectsOf, withoutReleaseJobs, worstProjectsFirst } from "../../lib/projects.ts";
 import { hasSetting } from "../../lib/settings.ts";
 import { Ago, Card, Cli, Empty, Heading, StatusChip } from "../../parts/parts.tsx";
+import { ProblemBanner } from "../../parts/problem-banner.tsx";
 import { href, parameter, projectHref, setParameters } from "../../shell/router.ts";
-import { isBlocked } from "../../status.ts";
+import { SubjectLink } from "../problems/problem.tsx";
 import { AppName, HealthChip, HealthIcon, type Overview, ShortUrl, deployResult, deployTitle, routesOf, useProjects } from "./parts.tsx";
 
 /** The page shows at most this many projects, and as many apps outside projects. */
@@ -26,6 +28,7 @@ export function ProjectsPage() {
         {all && !isEmpty && <input type="search" data-filter aria-label="Filter projects" placeholder="Filter by name or URL" value={parameter("filter")} onInput={(event) => setParameters({ filter: event.currentTarget.value })} />}
         {may("deployer") && <a class="button primary" href={href("/new")}>New app</a>}
       </Heading>
+      <ProblemBanner />
       {!all ? <p class="muted" aria-busy="true">Loading…</p> : isEmpty ? <FirstProject /> : <Listing all={all} text={text} />}
     </>
   );
@@ -34,11 +37,12 @@ export function ProjectsPage() {
 function Listing({ all, text }: { all: Overview; text: string }) {
   const byUrl = new Set(all.routes.filter((it) => it.url.includes(text)).map((it) => it.app));
   const matches = (it: AppSummary): boolean => it.id.includes(text) || byUrl.has(it.id);
-  const projects = all.projects.filter((it) => it.environments.some((environment) => environment.apps.some(matches)));
+  const projects = worstProjectsFirst(all.projects.filter((it) => it.environments.some((environment) => environment.apps.some(matches))), problems.value);
   const others = withoutReleaseJobs(all.others).filter(matches);
   if (projects.length + others.length === 0) return <Empty><p><strong>No project or app matches “{text}”.</strong></p></Empty>;
   const loose = others.length > 0 && <OtherApps apps={others} routes={all.routes} />;
-  const areOthersFailing = failing(others).length > 0 && failing(projects[0]?.environments.flatMap((it) => it.apps) ?? []).length === 0;
+  const hasProblems = (apps: AppSummary[]): boolean => problems.value.about(apps.map(appSubject)).attention.length > 0;
+  const areOthersFailing = hasProblems(others) && !hasProblems(projects[0]?.environments.flatMap((it) => it.apps) ?? []);
   return (
     <>
       {areOthersFailing && loose}
@@ -53,12 +57,12 @@ function ProjectCard({ of, all }: { of: Project; all: Overview }) {
   const main = of.environments[0]!;
   const lasting = of.environments.filter((it) => !it.preview);
   const previews = of.environments.filter((it) => it.preview);
-  const apps = (lasting.length > 0 ? lasting : previews).flatMap((it) => it.apps);
+  const apps = mainEnvironments(of).flatMap((it) => it.apps);
   const routes = routesOf(main.apps, all.routes);
-  const problems = lasting.flatMap((environment) => failing(withoutReleaseJobs(environment.apps)).map((app) => ({ environment, app })));
+  const { attention } = problems.value.about(subjectsOf(mainEnvironments(of)));
   const last = lastDeploy(deploysOf(apps, deployments.value));
   const hasDrift = all.directories.some((it) => apps.some((app) => it.drifted.includes(app.id)));
-  const state = projectHealth(of);
+  const state = health(mainEnvironments(of), problems.value);
   return (
     <li class={`project-card ${state.tone}`}>
       <div class="title">
@@ -71,18 +75,16 @@ function ProjectCard({ of, all }: { of: Project; all: Overview }) {
         {routes.length > URLS_MAX && <span class="muted">and {routes.length - URLS_MAX} more</span>}
         {routes.length === 0 && <span class="muted">No public URL</span>}
       </div>
-      {problems.length > 0 && (
+      {attention.length > 0 && (
         <ul class="failures">
-          {problems.slice(0, PROBLEMS_MAX).map(({ environment, app }) => (
-            <li key={app.id}><AppName of={app} group={environment.group} />{lasting.length > 1 && ` in ${environmentLabel(of, environment)}`}: {problem(app)}</li>
-          ))}
-          {problems.length > PROBLEMS_MAX && <li>and {problems.length - PROBLEMS_MAX} more</li>}
+          {attention.slice(0, PROBLEMS_MAX).map((problem) => <li key={problem.key} title={problem.message}><SubjectLink of={problem.subject} />: {problem.title}</li>)}
+          {attention.length > PROBLEMS_MAX && <li>and {attention.length - PROBLEMS_MAX} more</li>}
         </ul>
       )}
       {(of.environments.length > 1 || main.name !== "") && (
         <div class="environments">
-          {lasting.map((it) => <a key={it.group} href={projectHref(it.group)}><HealthIcon of={health(it.apps)} />{environmentLabel(of, it)}</a>)}
-          {previews[0] && <a href={projectHref(previews[0].group)}><HealthIcon of={health(previews.flatMap((it) => it.apps))} />{count(previews.length, "preview")}</a>}
+          {lasting.map((it) => <a key={it.group} href={projectHref(it.group)}><HealthIcon of={health([it], problems.value)} />{environmentLabel(of, it)}</a>)}
+          {previews[0] && <a href={projectHref(previews[0].group)}><HealthIcon of={health(previews, problems.value)} />{count(previews.length, "preview")}</a>}
         </div>
       )}
       <div class="last-deploy">
@@ -98,9 +100,6 @@ function ProjectCard({ of, all }: { of: Project; all: Overview }) {
   );
 }
 
-const problem = (it: AppSummary): string =>
-  isBlocked(it) ? `${it.blockedBy?.map((job) => job.split("/").pop()).join(", ")} has not succeeded` : `${it.status}${it.reason ? ` (${it.reason})` : ""}`;
-
 /** `2 apps · 1 job · 1 service` */
 function contents(all: AppSummary[]): string {
   const kinds = withoutReleaseJobs(all).map((it) => (it.job ? "job" : hasSetting(it, "backingService") ? "service" : "app"));
@@ -108,7 +107,7 @@ function contents(all: AppSummary[]): string {
 }
 
 function OtherApps({ apps, routes }: { apps: AppSummary[]; routes: Route[] }) {
-  const sorted = [...new Set([...failing(apps), ...apps])];
+  const sorted = problems.value.worstFirst(apps, appSubject);
   return (
     <Card title="Apps outside projects" aside={`${apps.length}`} actions={<a href={href("/apps")}>All apps</a>}>
       <ul class="project-rows">

@@ -1,7 +1,7 @@
 // Shows which release each environment runs.
 import { deployments, everything } from "../../api/store.ts";
 import { Table } from "../../kit/table.tsx";
-import { requester } from "../../lib/attention.ts";
+import { requester } from "../../lib/history.ts";
 import { parentOf } from "../../lib/paths.ts";
 import { type Placement, deviations, placements, releasedApps } from "../../lib/promotion.ts";
 import { Ago, Card, Chip } from "../../parts/parts.tsx";

@@ -9,17 +9,25 @@ export const AWAITS_APPROVAL = "It serves no HTTPS until an admin approves it as
 
 export function Approval({ of: { node, edge, awaitsApproval } }: { of: Gateway }) {
   if (!edge || !mayEverywhere("admin")) return null;
-  const verb = awaitsApproval ? "Approve" : "Revoke";
-  const title = awaitsApproval ? `Approve ${node} as an edge` : `Revoke approval of ${node}`;
-  const send = async (): Promise<undefined> => void await mutate(awaitsApproval ? "PUT" : "DELETE", `/v3/gateways/${encodeURIComponent(node)}/approval`);
-  const confirm = (): void => open(() => (
-    <Ask title={title} verb={verb} danger={!awaitsApproval} line={() => `ekiden route ${verb.toLowerCase()}-edge ${word(node)}`} run={send}>
+  return (
+    <button type="button" class={awaitsApproval ? "small" : "small danger"} aria-label={titleOf(node, !!awaitsApproval)} onClick={() => confirmApproval(node, !!awaitsApproval)}>
+      {awaitsApproval ? "Approve" : "Revoke approval"}
+    </button>
+  );
+}
+
+export function confirmApproval(node: string, approves: boolean): void {
+  const verb = approves ? "Approve" : "Revoke";
+  const send = async (): Promise<undefined> => void await mutate(approves ? "PUT" : "DELETE", `/v3/gateways/${encodeURIComponent(node)}/approval`);
+  open(() => (
+    <Ask title={titleOf(node, approves)} verb={verb} danger={!approves} line={() => `ekiden route ${verb.toLowerCase()}-edge ${word(node)}`} run={send}>
       <p>
-        {awaitsApproval
+        {approves
           ? "The node's gateway receives the certificates and private keys of all routes. Approve only a node that you trust."
           : "The node's gateway deletes its certificates and stops serving HTTPS. If you no longer trust the node, also renew the certificates."}
       </p>
     </Ask>
   ));
-  return <button type="button" class={awaitsApproval ? "small" : "small danger"} aria-label={title} onClick={confirm}>{awaitsApproval ? "Approve" : "Revoke approval"}</button>;
 }
+
+const titleOf = (node: string, approves: boolean): string => (approves ? `Approve ${node} as an edge` : `Revoke approval of ${node}`);

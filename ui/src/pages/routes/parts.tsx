@@ -1,6 +1,6 @@
-// The table of routes and the certificate problems, for the Routes page and an app's page.
+// The table of routes and the status of certificates, for the Routes page and an app's page.
 import { mutate } from "../../api/resource.ts";
-import type { Certificate, Route } from "../../api/types.ts";
+import type { Certificate, ProblemSubject, Route } from "../../api/types.ts";
 import { AppLink } from "../../kit/app-link.tsx";
 import { type Column, Table } from "../../kit/table.tsx";
 import { Url } from "../../kit/url.tsx";
@@ -8,7 +8,7 @@ import { word } from "../../lib/cli.ts";
 import { summarize } from "../../lib/errors.ts";
 import { clock, figure, sentence } from "../../lib/format.ts";
 import { Ask, Message, open } from "../../parts/actions.tsx";
-import { Act, Chip } from "../../parts/parts.tsx";
+import { Act, CheckedChip, Chip } from "../../parts/parts.tsx";
 import type { Tone } from "../../status.ts";
 
 const TONES: Record<string, Tone> = { valid: "ok", expiring: "warn", expired: "bad", pending: "info", failing: "bad", unavailable: "bad", unused: "mute" };
@@ -39,9 +39,9 @@ export function RouteTable({ routes, showsApp }: { routes: Route[]; showsApp: bo
   );
 }
 
-export const hasProblem = ({ status }: Certificate): boolean => TONES[status] === "warn" || TONES[status] === "bad";
+export const certificateSubject = ({ name }: Certificate): ProblemSubject => ({ kind: "certificate", id: name });
 
-export const CertificateChip = ({ of }: { of: Certificate }) => <Chip tone={TONES[of.status] ?? "mute"}>{of.status}</Chip>;
+export const CertificateChip = ({ of }: { of: Certificate }) => <CheckedChip subject={certificateSubject(of)} check="certificates" tone={TONES[of.status] ?? "mute"}>{of.status}</CheckedChip>;
 
 /** The reason for a certificate's status, and the next attempt. */
 export const certificateNote = ({ message, failure, renewing }: Certificate): string =>

@@ -1,4 +1,5 @@
 // Public routes with their traffic, certificates and gateways.
+import { problems } from "../../api/problems.ts";
 import { useResource } from "../../api/resource.ts";
 import type { CertificateList, GatewayList, RouteList } from "../../api/types.ts";
 import { AppLink } from "../../kit/app-link.tsx";
@@ -6,10 +7,10 @@ import { Loading } from "../../kit/loading.tsx";
 import { Table } from "../../kit/table.tsx";
 import { clock, now, span } from "../../lib/format.ts";
 import { Message } from "../../parts/actions.tsx";
-import { Card, Chip, Cli, Empty, Heading, Icon } from "../../parts/parts.tsx";
+import { Card, CheckedChip, Cli, Empty, Heading, Icon } from "../../parts/parts.tsx";
 import { href, parameter, setParameters } from "../../shell/router.ts";
 import { AWAITS_APPROVAL, Approval } from "./approval.tsx";
-import { CertificateChip, Renew, RouteTable, certificateNote, hasProblem } from "./parts.tsx";
+import { CertificateChip, Renew, RouteTable, certificateNote, certificateSubject } from "./parts.tsx";
 
 /** The filter finds the others. */
 const ROWS_MAX = 200;
@@ -48,7 +49,7 @@ export function RoutesPage() {
 
 function Certificates() {
   const { value, error } = useResource<CertificateList>("/v3/certificates");
-  const shown = value?.certificates.filter((it) => matches([it.name, ...it.hosts, ...it.apps])).sort((a, b) => Number(hasProblem(b)) - Number(hasProblem(a)));
+  const shown = value && problems.value.worstFirst(value.certificates.filter((it) => matches([it.name, ...it.hosts, ...it.apps])), certificateSubject);
   const left = (time: string): number => Date.parse(time) - now.peek();
   return (
     <Card title="Certificates">
@@ -73,7 +74,7 @@ function Gateways() {
       {!value ? <Loading error={error} /> : value.gateways.length === 0 ? <p class="muted">No gateway is registered. Run <code>ekiden gateway</code> on each node to serve routes.</p> : (
         <Table label="Gateways" rows={value.gateways} keyOf={(it) => it.node} columns={[
           { title: "Node", cell: (it) => <a href={href(`/node/${encodeURIComponent(it.node)}`)}>{it.node}</a> },
-          { title: "Status", cell: (it) => <><Chip tone={!it.connected ? "bad" : it.problems.length > 0 || it.awaitsApproval ? "warn" : "ok"}>{!it.connected ? "disconnected" : it.awaitsApproval ? "not approved" : "connected"}</Chip>{it.awaitsApproval && <div class="hint">{AWAITS_APPROVAL}</div>}{it.problems.map((text) => <div key={text} class="hint">{text}</div>)}</> },
+          { title: "Status", cell: (it) => <><CheckedChip subject={{ kind: "node", id: it.node }} check="routes" tone={it.connected ? "ok" : "bad"}>{!it.connected ? "disconnected" : it.awaitsApproval ? "not approved" : "connected"}</CheckedChip>{it.awaitsApproval && <div class="hint">{AWAITS_APPROVAL}</div>}{it.problems.map((text) => <div key={text} class="hint">{text}</div>)}</> },
           { title: "Address", cell: (it) => <code>{it.address}</code> },
           { title: "Public ports", cell: (it) => (it.edge ? [it.httpPort && `HTTP ${it.httpPort}`, it.httpsPort && `HTTPS ${it.httpsPort}`].filter(Boolean).join(", ") || "–" : <span class="muted">not an edge</span>) },
           { title: "", cell: (it) => <Approval of={it} /> },
