@@ -127,7 +127,7 @@ export async function eventually(what, look) {
 // The parent process kills or starts the server on request, and replies "done" on stdin.
 let lines;
 
-/** Has the parent process "kill" or "start" the server. */
+/** Has the parent process "kill" or "start" the server, or serve the scenario of a problem code. */
 export async function server(what) {
   lines ??= createInterface({ input: process.stdin })[Symbol.asyncIterator]();
   process.stdout.write(`!${what}\n`);

@@ -2,51 +2,9 @@
 //
 // `tests/tests/e2e/browser.rs` runs this against its own server, which it names in EKIDEN_URL.
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { get } from "node:http";
-import { after, test } from "node:test";
-import { BASE, api, chooseAction, copyAll, eventually, launch, open, pageErrors, pasteAll } from "./browser.mjs";
-
-/** Any image with a shell and `sleep`. */
-const IMAGE = process.env.EKIDEN_TEST_IMAGE ?? "ekiden-demo-shell:1";
-const AXE = readFileSync(new URL("../node_modules/axe-core/axe.min.js", import.meta.url), "utf8");
-const browser = await launch();
-after(() => browser.close());
-
-/** Defines a test that gets a new page, and that fails if the page logs an error. */
-function browserTest(name, body) {
-  test(name, async () => {
-    pageErrors.length = 0;
-    const context = await open(browser);
-    const page = await context.newPage();
-    try {
-      await body(page, page.locator("dialog"));
-      assert.deepEqual(pageErrors, []);
-    } catch (error) {
-      console.log(await page.locator("body").innerText());
-      throw error;
-    } finally {
-      await context.close();
-    }
-  });
-}
-
-const app = (id, fields = {}) => ({
-  id, instances: 1, cpus: 0.02, mem: 16, cmd: "trap exit TERM; sleep 999 & wait", labels: { EKIDEN_MIN_LIVE: "0" }, taskKillGracePeriodSeconds: 1,
-  container: { type: "DOCKER", docker: { image: IMAGE } }, portDefinitions: [], ...fields,
-});
-const stored = async (id) => (await api("GET", `/v2/apps${id}`)).json.app;
-const definitionOf = async (id) => (await api("GET", `/v2/apps${id}/versions/${(await stored(id)).version}`)).json;
-const settled = (id) => eventually(`the deployment of ${id} has ended`, async () => (await stored(id)).deployments.length === 0);
-const button = (scope, name) => scope.getByRole("button", { name, exact: true });
-const field = (scope, label) => scope.getByLabel(label, { exact: true });
-const tab = (page, name) => page.locator(".tabs").getByRole("link", { name }).click();
-
-async function request(method, path, body) {
-  const { status, json } = await api(method, path, body);
-  assert.ok(status < 300, `${method} ${path}: ${status} ${JSON.stringify(json)}`);
-  return json;
-}
+import { BASE, api, chooseAction, copyAll, eventually, pasteAll } from "./browser.mjs";
+import { IMAGE, app, assertAccessible, browserTest, button, definitionOf, field, request, settled, stored, tab } from "./cases.mjs";
 
 async function deploy(definition) {
   await request("PUT", `/v2/apps${definition.id}`, definition);
@@ -68,12 +26,6 @@ async function save(page, id) {
 async function append(input, text) {
   await input.press("Control+End");
   await input.pressSequentially(text);
-}
-
-async function assertAccessible(page) {
-  await page.evaluate(AXE);
-  const { violations } = await page.evaluate(() => globalThis.axe.run({ resultTypes: ["violations"] }));
-  assert.deepEqual(violations.map((it) => `${it.id}: ${it.nodes[0].html}`), []);
 }
 
 browserTest("a new app gets the numbers and the .env text that were entered", async (page) => {
@@ -507,11 +459,12 @@ browserTest("a failed migration is a failure everywhere, and one rollback undoes
   const { id } = await request("POST", "/v3/deploy", { apps: apps("2", 24) });
   await page.goto(`${BASE}/ui/app/schema/web`);
   await page.getByRole("region", { name: "Release command failed" }).getByText("no such column").waitFor();
-  await page.locator(".head-row .chip.bad", { hasText: "Update blocked" }).waitFor();
+  await page.locator(".head-row .chip", { hasText: "1 problem" }).waitFor();
+  assert.equal(await page.locator(".head-row .chip.ok").count(), 0);
   await page.getByRole("region", { name: "Definition" }).getByText("16 MiB").waitFor();
   await assertAccessible(page);
   await page.goto(BASE);
-  await page.locator(".project-card.bad").getByRole("link", { name: "schema", exact: true }).click();
+  await page.locator(".project-card", { hasText: "1 problem" }).getByRole("link", { name: "schema", exact: true }).click();
   await page.getByRole("region", { name: "Last deploy" }).getByText("no such column").waitFor();
   await assertAccessible(page);
   await page.goto(`${BASE}/ui/deployment/${id}`);

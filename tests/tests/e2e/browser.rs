@@ -6,7 +6,7 @@
 use crate::databases::project::build_images;
 use crate::harness::process::run;
 use crate::harness::tools::skip;
-use crate::harness::{Dev, Tool, docker, have, http};
+use crate::harness::{Cluster, Dev, Tool, docker, have, http};
 use std::io::{BufRead, BufReader, Write};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
@@ -38,16 +38,33 @@ fn start_server() -> Option<Dev> {
     Some(dev)
 }
 
-/// The command that runs a browser test script against `dev`.
-fn script(path: &str, dev: &Dev) -> Command {
+/// The command that runs a browser test script against `cluster`.
+pub(crate) fn script(path: &str, cluster: &Cluster) -> Command {
     let mut command = Command::new("setpriv");
     command
         .args(["--pdeathsig", "KILL"])
         .arg(Tool::Node.path())
         .arg(path)
         .current_dir(ui_dir())
-        .env("EKIDEN_URL", format!("http://{}", dev.cluster().http));
+        .env("EKIDEN_URL", format!("http://{}", cluster.http));
     command
+}
+
+/// Runs a script that must succeed. It waits for `handle` whenever it prints a line `!REQUEST`.
+pub(crate) fn run_with_requests(mut script: Command, mut handle: impl FnMut(&str)) {
+    let mut browser = script.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("node starts");
+    let mut responses = browser.stdin.take().expect("a pipe");
+    for line in BufReader::new(browser.stdout.take().expect("a pipe")).lines() {
+        let line = line.expect("text");
+        if let Some(request) = line.strip_prefix('!') {
+            handle(request);
+            responses.write_all(b"done\n").expect("write to node's stdin");
+        } else {
+            println!("{line}");
+        }
+    }
+    let status = browser.wait().expect("wait for node");
+    assert!(status.success(), "{status}");
 }
 
 #[test]
@@ -56,7 +73,7 @@ fn a_teams_first_week_works_in_a_browser() {
         return;
     }
     let Some(dev) = start_server() else { return };
-    let output = script("tests/week.mjs", &dev).stderr(Stdio::inherit()).output().expect("node starts");
+    let output = script("tests/week.mjs", &dev.cluster()).stderr(Stdio::inherit()).output().expect("node starts");
     let printed = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{}:\n{printed}", output.status);
     println!("{printed}");
@@ -65,32 +82,25 @@ fn a_teams_first_week_works_in_a_browser() {
 #[test]
 fn forms_rollbacks_and_volumes_work_in_a_browser() {
     let Some(dev) = start_server() else { return };
-    let output = script("tests/changes.mjs", &dev).stderr(Stdio::inherit()).output().expect("node starts");
+    let output = script("tests/changes.mjs", &dev.cluster()).stderr(Stdio::inherit()).output().expect("node starts");
     assert!(output.status.success(), "{}:\n{}", output.status, String::from_utf8_lossy(&output.stdout));
 }
 
 #[test]
 fn pages_work_in_a_browser() {
     let Some(mut dev) = start_server() else { return };
-    let mut browser =
-        script("tests/e2e.mjs", &dev).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("node starts");
-    let mut responses = browser.stdin.take().expect("a pipe");
-    let mut output = String::new();
-    for line in BufReader::new(browser.stdout.take().expect("a pipe")).lines() {
-        let line = line.expect("text");
-        match line.as_str() {
-            "!kill" => dev.kill_hard(),
-            "!start" => dev.restart(),
-            _ => {
-                output.extend([line.as_str(), "\n"]);
-                continue;
-            }
-        }
-        responses.write_all(b"done\n").expect("write to node's stdin");
-    }
-    let status = browser.wait().expect("wait for node");
-    assert!(status.success(), "{status}:\n{output}");
-    println!("{output}");
+    run_with_requests(script("tests/e2e.mjs", &dev.cluster()), |request| match request {
+        "kill" => dev.kill_hard(),
+        "start" => dev.restart(),
+        _ => panic!("unknown request {request}"),
+    });
+}
+
+#[test]
+fn problems_operations_and_channels_work_in_a_browser() {
+    let Some(dev) = start_server() else { return };
+    let output = script("tests/operating.mjs", &dev.cluster()).stderr(Stdio::inherit()).output().expect("node starts");
+    assert!(output.status.success(), "{}:\n{}", output.status, String::from_utf8_lossy(&output.stdout));
 }
 
 #[test]

@@ -46,6 +46,7 @@ mod monitoring;
 mod perf;
 mod pipeline;
 mod previews;
+mod problem_views;
 mod releases;
 mod replacing;
 mod residents;
