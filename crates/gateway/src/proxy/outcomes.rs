@@ -69,7 +69,7 @@ impl Pending<'_> {
         self.tally.waiting.fetch_sub(self.since_ms.take().is_some().into(), Relaxed);
         let fault = match result {
             // 501 and 505 reject what the client sent.
-            Ok(None | Some(..500 | 501 | 505)) => {
+            Ok(None | Some(..=499 | 501 | 505)) => {
                 self.tally.succeeded.fetch_add(1, Relaxed);
                 return;
             }
