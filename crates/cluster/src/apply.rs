@@ -18,6 +18,7 @@ pub(crate) mod job_runs;
 mod locks;
 pub(crate) mod membership;
 mod mutes;
+mod notifications;
 mod operations;
 mod policy_enforcement;
 mod report;
@@ -206,6 +207,7 @@ impl<'a> Applier<'a> {
             Command::ChangeCertificates { change } => self.change_certificates(*change),
             Command::AddImage { name, image } => self.add_image(name, *image),
             Command::ChangeImages { change } => self.change_images(change),
+            Command::ChangeLedger { channel, change } => self.change_ledger(channel, *change),
             Command::RecordCosts { monthly } => self.record_costs(&monthly),
             Command::SetNodeDefaults { change } => self.set_node_defaults(*change),
             Command::SetRunPolicy { path, policy } => self.set_run_policy(path, policy),
@@ -363,6 +365,7 @@ impl<'a> Applier<'a> {
             return Err(Rejected::NoSecret { path: path.clone() });
         }
         self.state.node_defaults = Arc::new(changed);
+        self.match_ledgers_to_channels();
         Ok(())
     }
 

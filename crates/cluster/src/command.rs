@@ -349,6 +349,8 @@ pub enum Command {
     },
     /// Records where images are stored, or removes unused ones.
     ChangeImages { change: model::ImageChange },
+    /// Records what a notification channel is told, or has received.
+    ChangeLedger { channel: String, change: Box<model::notification::LedgerChange> },
     /// Adds the time since the previous such entry to the cost history.
     RecordCosts {
         /// The average monthly rates in that time.
@@ -586,6 +588,7 @@ impl Command {
             | Self::RegisterGateway { .. }
             | Self::MarkLost { .. }
             | Self::ChangeCertificates { .. }
+            | Self::ChangeLedger { .. }
             | Self::RecordCosts { .. }
             | Self::ChangeImages { .. }
             | Self::SetBreakerNodes { .. }

@@ -143,6 +143,9 @@ pub struct State {
     /// The cluster settings.
     #[serde(default, skip_serializing_if = "model::is_default")]
     pub(crate) node_defaults: Arc<model::NodeDefaults>,
+    /// What each notification channel was told, by name.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub(crate) ledgers: OrdMap<String, Arc<model::notification::Ledger>>,
     /// What each directory last applied, by object.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub(crate) applied_records: directories::AppliedRecords,
@@ -237,6 +240,7 @@ impl PartialEq for State {
             && self.mutes == other.mutes
             && self.costs == other.costs
             && self.node_defaults == other.node_defaults
+            && self.ledgers == other.ledgers
             && self.retained_moves == other.retained_moves
             && (&self.restore, &self.changed_secrets) == (&other.restore, &other.changed_secrets)
             && (&self.gateways, &self.approved_edges) == (&other.gateways, &other.approved_edges)
@@ -259,6 +263,11 @@ impl State {
     /// Returns the cluster settings.
     pub const fn node_defaults(&self) -> &Arc<model::NodeDefaults> {
         &self.node_defaults
+    }
+
+    /// Returns what a notification channel was told. A scoped state has no ledgers.
+    pub fn ledger(&self, channel: &str) -> Option<&model::notification::Ledger> {
+        self.ledgers.get(channel).map(AsRef::as_ref)
     }
 
     /// Rebuilds the derived fields of a decoded state.

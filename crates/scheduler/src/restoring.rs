@@ -68,12 +68,17 @@ pub fn restore(path: &Path, cluster: &str, state: State, now: SystemTime) -> Res
     Ok(id)
 }
 
-/// Returns the paths of the secrets, and then the names of the certificates, that `keys` cannot decrypt.
+/// Returns the paths of the secrets, and then the certificates and the settings, that `keys` cannot decrypt.
 pub fn undecryptable_secrets(state: &State, keys: &Keyring) -> Vec<String> {
     let opens = |path: &PathId, sealed: &Ciphertext| keys.decrypt(path.as_str(), sealed.as_bytes()).is_ok();
     let closed = state.secrets().filter(|it| it.values.values().any(|value| !opens(&it.path, &value.sealed)));
     let certificates = state.certificates().records.iter().filter(|(name, record)| {
         record.issued.as_ref().is_some_and(|it| keys.decrypt(&key_purpose(name), it.key.as_bytes()).is_err())
     });
-    closed.map(|it| it.path.to_string()).chain(certificates.map(|it| format!("the certificate for {}", it.0))).collect()
+    let mut names: Vec<String> = closed.map(|secret| secret.path.to_string()).collect();
+    names.extend(certificates.map(|(name, _)| format!("the certificate for {name}")));
+    if !state.node_defaults().notifications.secrets().all(|sealed| opens(&model::notification::secret_path(), sealed)) {
+        names.push("the URLs of notifications".to_owned());
+    }
+    names
 }

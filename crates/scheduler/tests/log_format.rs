@@ -457,6 +457,7 @@ fn commands() -> Vec<(&'static str, Command)> {
         .chain(volume_moves())
         .chain(certificate_changes())
         .chain(cost_changes())
+        .chain(notification_changes())
         .chain(image_changes())
         .chain(rollout_changes())
         .collect()
@@ -497,6 +498,51 @@ fn image_changes() -> [(&'static str, Command); 5] {
         ("change_images_release", change(ImageChange::ReleaseHolder { image: image(), agent: 7 })),
         ("change_images_lose", change(ImageChange::LoseHolder { image: image(), agent: 7 })),
         ("change_images_collect", change(ImageChange::Collect { images: [image()].into() })),
+    ]
+}
+
+/// Every change of the notification settings and of a ledger.
+fn notification_changes() -> [(&'static str, Command); 4] {
+    use model::notification::*;
+    let (url, name, key) = (|| model::Ciphertext::new(vec![1]), || "chat".to_owned(), || "node-lost:n1".to_owned());
+    let put = |kind| {
+        let channel =
+            Channel { kind, url: url(), signing_secret: Some(url()), projects: vec![path()], only_critical: true };
+        NotificationChange::PutChannel { name: name(), channel: Box::new(channel), replaces: None }
+    };
+    let kinds = [ChannelKind::Slack, ChannelKind::Discord, ChannelKind::Ntfy, ChannelKind::Email, ChannelKind::Webhook];
+    let mut notifications = kinds.map(put).to_vec();
+    notifications.extend([
+        NotificationChange::RemoveChannel(name()),
+        NotificationChange::Heartbeat(Some(url())),
+        NotificationChange::UiUrl(Some("https://ui.example".to_owned())),
+        NotificationChange::ResolveAfter { seconds: 5 },
+    ]);
+    let (id, since, database) = (IncidentId(7, 1), Timestamp(9), || path().as_app());
+    let incident = Incident {
+        id,
+        key: key(),
+        is_critical: true,
+        since,
+        announced: model::ClusterTime(8),
+        causes: [key()].into(),
+        effects: [key()].into(),
+        failovers: [database()].into(),
+    };
+    let failed = Topic::DeploymentFailed(model::DeploymentId::FIRST, database());
+    let topics =
+        [Topic::Opened(key()), Topic::Escalated(key()), Topic::Resolved(key()), failed, Topic::Failover(database())];
+    let event = |topic| Announcement { incident: id, topic, is_critical: true, since, failovers: [database()].into() };
+    let events = Events { listed: topics.map(event).into(), omitted: 2 };
+    let update =
+        LedgerUpdate { revision: 3, cursor: 4, incidents: vec![incident], resolved: [id].into(), events, sends: true };
+    let ledger = |change| Command::ChangeLedger { channel: name(), change: Box::new(change) };
+    let change = Box::new(model::DefaultsChange { notifications, ..model::DefaultsChange::default() });
+    [
+        ("set_node_defaults_notifications", Command::SetNodeDefaults { change }),
+        ("change_ledger", ledger(LedgerChange::Update(update))),
+        ("change_ledger_delivered", ledger(LedgerChange::Delivered(7))),
+        ("change_ledger_expired", ledger(LedgerChange::Expired(7))),
     ]
 }
 
@@ -767,6 +813,7 @@ fn name(command: &Command) -> &'static str {
         Command::SetRunPolicy { .. } => "set_run_policy",
         Command::AddImage { .. } => "add_image",
         Command::ChangeImages { .. } => "change_images",
+        Command::ChangeLedger { .. } => "change_ledger",
         Command::RecordCosts { .. } => "record_costs",
         Command::AddRelease { .. } => "add_release",
         Command::AddPerfReport { .. } => "add_perf_report",

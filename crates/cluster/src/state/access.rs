@@ -106,6 +106,7 @@ impl State {
                 .collect(),
             costs: model::CostHistory::default(),
             mutes: OrdMap::new(),
+            ledgers: OrdMap::new(),
             applied_records: self
                 .applied_records
                 .iter()
@@ -287,6 +288,7 @@ impl State {
             | Command::Register { .. }
             | Command::MarkLost { .. }
             | Command::ChangeCertificates { .. }
+            | Command::ChangeLedger { .. }
             | Command::RecordCosts { .. }
             | Command::ChangeImages { .. }
             | Command::SetBreakerNodes { .. }
@@ -472,6 +474,7 @@ impl Command {
             | Self::ApproveEdge { .. }
             | Self::MarkLost { .. }
             | Self::ChangeCertificates { .. }
+            | Self::ChangeLedger { .. }
             | Self::RecordCosts { .. }
             | Self::ChangeImages { .. }
             | Self::SetBreakerNodes { .. }

@@ -224,6 +224,9 @@ pub const STORED_IMAGES: Capability = Capability(12);
 /// Adds the cluster settings.
 const NODE_DEFAULTS: Capability = Capability(12);
 
+/// Adds notification channels and their ledgers.
+const NOTIFICATIONS: Capability = Capability(13);
+
 /// Apps without a memory limit.
 const UNLIMITED_MEMORY: Capability = Capability(12);
 
@@ -280,6 +283,8 @@ impl Command {
             }
             Self::PutEnvironment { options, .. } if options.allows_base_migration.is_some() => PREVIEW_JOBS,
             Self::SetMaintenance { .. } => ROUTE_OPTIONS,
+            Self::ChangeLedger { .. } => NOTIFICATIONS,
+            Self::SetNodeDefaults { change } if !change.notifications.is_empty() => NOTIFICATIONS,
             Self::SetNodeDefaults { .. } => NODE_DEFAULTS,
             Self::Mute { .. } | Self::Unmute { .. } => MUTES,
             Self::Autoscale { .. } => AUTOSCALING,

@@ -1,6 +1,7 @@
 //! The cluster settings: what applies to every node whose own configuration does not override it.
 
 use crate::gateway::{AuthMethod, IpRange, PreviewProtection};
+use crate::notification::{ChannelError, NotificationChange, NotificationSettings};
 use crate::{Ciphertext, NodeDescription, PathId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -34,6 +35,9 @@ pub struct NodeDefaults {
     /// Who may reach the routes of environments.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub previews: PreviewProtection,
+    /// Only the servers use these; agents never receive them.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub notifications: NotificationSettings,
 }
 
 /// Identifies a snapshot store.
@@ -76,6 +80,8 @@ pub struct DefaultsChange {
     /// The client addresses that may reach previews. An empty list admits all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preview_allow: Option<Vec<IpRange>>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notifications: Vec<NotificationChange>,
 }
 
 /// How the visitors of previews authenticate.
@@ -108,6 +114,8 @@ pub enum DefaultsError {
     TooManyKeys,
     #[error("the secret '{0}' protects previews; change that first with `ekiden cluster settings set --preview-auth`")]
     SecretUsed(PathId),
+    #[error(transparent)]
+    Channel(#[from] ChannelError),
 }
 
 impl NodeDefaults {
@@ -132,6 +140,9 @@ impl NodeDefaults {
         }
         if let Some(allow) = change.preview_allow {
             new.previews.allow = allow;
+        }
+        for change in change.notifications {
+            new.notifications.apply(change)?;
         }
         let mut ids = BTreeSet::new();
         new.keys = change.keys.into_iter().chain(new.keys).filter(|key| ids.insert(key.id.clone())).collect();
