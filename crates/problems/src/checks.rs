@@ -1,6 +1,7 @@
 //! The checks. They run every few seconds on the leader, so they visit the instances only of apps that have a problem.
 
 mod nodes;
+mod notifications;
 mod outcomes;
 
 use crate::findings::Findings;
@@ -22,6 +23,7 @@ pub fn problems(state: &State, observations: &Observations, now: ClusterTime) ->
     nodes::check(input, &mut found);
     // A check that attributes other checks' problems to its own must run after them.
     outcomes::check(input, &mut found);
+    notifications::check(input, &mut found);
     found.withhold_unsafe_fixes();
     found
 }

@@ -4,6 +4,7 @@
 //! [`Findings`] into the [`List`]: it waits out short conditions, folds effects under their causes and applies mutes.
 //! Nothing here performs I/O or reads a clock. [`wire::problem_kinds`] declares the kinds.
 
+pub mod announcements;
 mod checks;
 mod findings;
 mod fix;

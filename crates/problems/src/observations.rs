@@ -23,6 +23,9 @@ pub struct Observations {
     pub gateways: GatewayActivity,
     /// The results of the agents' and gateways' probes, each with its age.
     pub outcomes: model::outcomes::Outcomes,
+    /// Why the last attempt to reach each notification channel failed, if it did.
+    pub channel_errors: BTreeMap<String, String>,
+    pub heartbeat_error: Option<String>,
     /// The status of each app's scheduled backups.
     pub backups: BTreeMap<AppId, cluster::backups::Report>,
     pub volume_usage: BTreeMap<NodeId, Observed<VolumeUsage>>,

@@ -1,6 +1,7 @@
 //! A scenario for each kind of problem, behind the `testing` feature.
 
 mod nodes;
+mod notifications;
 mod outcomes;
 mod scenario;
 
@@ -20,6 +21,7 @@ pub fn scenario(kind: Kind) -> Scenario {
     recipes.extend(nodes::RECIPES);
     // Each module of checks has its recipes in a module of the same name.
     recipes.extend(outcomes::RECIPES);
+    recipes.extend(notifications::RECIPES);
     let recipe = recipes.iter().find(|recipe| recipe.0 == kind);
     let mut scenario = Scenario::healthy();
     recipe.unwrap_or_else(|| panic!("{} has no scenario", kind.code())).1(&mut scenario);

@@ -222,6 +222,11 @@ kinds! {
     /// A route depends on a gateway that is down.
     RouteImpaired("route-impaired", Warning, "routes", "route-impaired", hold_s: 15);
 
+    /// A notification channel fails.
+    NotificationFailing("notification-failing", Warning, "notifications", "notification-failing", hold_s: 60);
+    /// The heartbeat URL cannot be reached.
+    HeartbeatFailing("heartbeat-failing", Warning, "notifications", "heartbeat-failing", hold_s: 90);
+
     /// A group has spent 80% of its budget.
     BudgetSpent("budget-spent", Notice, "budgets", "EkidenBudgetSpent");
     /// A group will exceed its budget.

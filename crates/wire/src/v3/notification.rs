@@ -132,8 +132,8 @@ pub struct NotificationData {
 /// One thing that happened.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NotificationEvent {
-    /// `problem.opened`, `problem.resolved`, `deployment.failed`, `job.failed`, `job.recovered`, `database.failover` or
-    /// `test`.
+    /// `problem.opened`, `problem.escalated`, `problem.resolved`, `deployment.failed`, `job.failed`, `job.recovered`,
+    /// `database.failover` or `test`.
     #[serde(rename = "type")]
     pub kind: String,
     /// Identifies the incident. A resolution has the same ID as the event that it resolves.
@@ -147,6 +147,8 @@ pub struct NotificationEvent {
     pub severity: String,
     /// When the incident began.
     pub since: String,
+    /// A heading.
+    pub title: String,
     /// What happened, and why.
     pub summary: String,
     /// Some of the consequences.
