@@ -9,7 +9,7 @@ export PATH := $(TOOLS):$(PATH):/usr/sbin
 # Cuts the build time of tests to a third. An existing RUSTC_WRAPPER takes precedence.
 export RUSTC_WRAPPER ?= $(CURDIR)/scripts/rustc
 # The setup groups that the tests need. With CI=true, a skipped test is a failure; see scripts/skip.
-TESTED_WITH := build package docker consul prometheus python schemathesis dig curl jq openssl busybox chromium node openid registry rsyslog faketime pebble knot age wrk compose minio restic rsync locales nextest
+TESTED_WITH := build package docker consul prometheus python schemathesis dig curl jq openssl busybox chromium node openid registry rsyslog faketime pebble knot smtp age wrk compose minio restic rsync locales nextest
 THREE_HOSTS_TESTED_WITH := build lab docker rclone rsync psql
 GATEWAY_TESTED_WITH := build lab docker curl openssl pebble wrk h2load traefik grpcurl autobahn echo
 # Builds the binary and every test. All test targets use this one build, because other options would select other features.

@@ -578,6 +578,10 @@ impl ControlPlane for FakeControlPlane {
         Ok(Ciphertext::new(value.expose().iter().map(|it| !it).collect()))
     }
 
+    fn decrypt_notification_secret(&self, sealed: &Ciphertext) -> Option<Plaintext> {
+        Some(Plaintext::new(sealed.as_bytes().iter().map(|byte| !byte).collect::<Vec<u8>>()))
+    }
+
     fn sign_route_session(&self, message: &[u8]) -> Result<Vec<u8>, String> {
         Ok(message.to_vec())
     }

@@ -13,6 +13,7 @@
 //! | [`replication`] | The leader | Watches replicated services, and fails them over |
 //! | [`node_loss`] | The leader | Restores apps whose node stays lost, if they ask for it |
 //! | [`problem_list`] | The leader | Collects observations, and computes the list of problems |
+//! | [`notifications`] | The leader | Sends notifications and the heartbeat |
 //! | [`stale_registrations`] | The leader | Removes the Consul registrations of lost nodes |
 //! | [`annotations`] | Every server; only the leader posts | Posts finished deployments to Grafana |
 //! | [`archive`] | Every server | Appends finished deployments to its disk |
@@ -34,6 +35,7 @@ pub mod idleness;
 pub mod image_copies;
 pub mod journal;
 pub mod node_loss;
+pub mod notifications;
 pub mod problem_list;
 pub mod replication;
 pub mod runner;
@@ -54,6 +56,7 @@ use data_backups::{DataBackupTask, DataBackups};
 use idleness::IdlenessTask;
 use image_copies::{ImageCopyTask, ImageSweepTask};
 use node_loss::NodeLossTask;
+use notifications::{Deliveries, HeartbeatTask, NotificationTask, Origin, Sender};
 use problem_list::{ProblemTask, Problems};
 use replication::{Monitors, ReplicationTask};
 use runner::Runner;
@@ -73,6 +76,7 @@ pub struct TaskResults {
     pub volume_usages: VolumeUsages,
     pub monitors: Monitors,
     pub problems: Problems,
+    pub deliveries: Deliveries,
     /// This server's scheduled backups. If `None`, snapshots are only taken on request.
     pub cluster_backups: Option<Backups>,
 }
@@ -83,6 +87,7 @@ pub struct Config {
     /// The directory for the deployment archive and the time of the last cluster backup.
     pub history_dir: Option<PathBuf>,
     pub grafana: Option<Grafana>,
+    pub origin: Origin,
     pub consul: Option<consul_agent::Client>,
 }
 
@@ -103,6 +108,9 @@ pub fn start(control: impl ControlPlane, config: Config, results: &TaskResults) 
     runner.spawn(NodeLossTask::new(handle()));
     runner.spawn(ImageCopyTask::new(handle()));
     runner.spawn(ImageSweepTask::new(handle()));
+    let sender = Sender::new(handle(), results.deliveries.clone(), config.origin);
+    runner.spawn(NotificationTask::new(sender.clone(), results.problems.clone()));
+    runner.spawn(HeartbeatTask::new(sender));
     if let Some(consul) = config.consul {
         runner.spawn(RegistrationCleaner::new(handle(), consul));
     }

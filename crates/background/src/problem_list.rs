@@ -1,5 +1,6 @@
 //! Keeps the leader's list of problems: the I/O shell around the [`problems`] crate.
 
+use crate::notifications::Target;
 use crate::runner::{RunsOn, Task};
 use crate::{Error, TaskResults};
 use cluster::{ClusterTime, PathId, State};
@@ -129,6 +130,8 @@ impl ProblemTask {
             outcomes: self.control.outcomes(),
             backups: backups.into_iter().map(|(app, report)| (app.id.clone(), report)).collect(),
             volume_usage: self.results.volume_usages.observed(),
+            channel_errors: self.results.deliveries.channel_errors(state),
+            heartbeat_error: self.results.deliveries.status(state, &Target::Heartbeat).error,
             ..probed
         }
     }

@@ -105,6 +105,9 @@ pub trait ControlPlane: Send + Sync + 'static {
     /// it cannot be decrypted or is not text.
     fn examine_secret(&self, path: &PathId, sealed: &Ciphertext, examine: &SecretExaminer<'_>) -> Option<String>;
 
+    /// Decrypts the URL or signing secret of a notification channel or the heartbeat. It cannot decrypt other secrets.
+    fn decrypt_notification_secret(&self, sealed: &Ciphertext) -> Option<Plaintext>;
+
     /// Signs the session of a route's visitor, which edges then accept.
     ///
     /// # Errors

@@ -142,16 +142,25 @@ pub fn client_config(trust: &Trust, is_secure: bool) -> Result<ClientConfig, Str
     Ok(config)
 }
 
+/// Returns the system's usable CA certificates as DER, for a client that builds its own TLS settings.
+pub fn system_certificates() -> Vec<Vec<u8>> {
+    let usable = system_bundle().filter(|certificate| RootCertStore::empty().add(certificate.clone()).is_ok());
+    usable.map(|certificate| certificate.to_vec()).collect()
+}
+
+fn system_bundle() -> impl Iterator<Item = CertificateDer<'static>> {
+    let file = SYSTEM_CA_BUNDLES.into_iter().map(Path::new).find(|file| file.exists());
+    file.and_then(|file| CertificateDer::pem_file_iter(file).ok()).into_iter().flatten().filter_map(Result::ok)
+}
+
 fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
 }
 
 fn system_roots() -> RootCertStore {
     let mut roots = RootCertStore::empty();
-    let system = SYSTEM_CA_BUNDLES.iter().map(Path::new).find(|it| it.exists());
-    let found = system.and_then(|it| CertificateDer::pem_file_iter(it).ok());
     // Ignore unusable certificates in the system bundle.
-    roots.add_parsable_certificates(found.into_iter().flatten().filter_map(Result::ok));
+    roots.add_parsable_certificates(system_bundle());
     if roots.is_empty() {
         roots.roots = webpki_roots::TLS_SERVER_ROOTS.to_vec();
     }
