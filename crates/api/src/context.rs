@@ -26,6 +26,7 @@ use background::autoscaler::AutoscaleDecisions;
 use background::cluster_backups::Backups;
 use background::cost::CostMeter;
 use background::data_backups::DataBackups;
+use background::notifications::{Origin, Sender};
 use background::replication::Monitors;
 use background::volume_moves::MoveActivities;
 use background::volume_usage::VolumeUsages;
@@ -86,6 +87,14 @@ pub struct Config {
     pub tasks: TaskResults,
 }
 
+impl Config {
+    /// Returns how notifications name this cluster and link to it.
+    pub fn origin(&self) -> Origin {
+        let public_url = self.login.as_ref().and_then(|login| login.public_url.clone());
+        Origin { cluster: self.cluster.clone(), is_secure: self.is_secure, public_url }
+    }
+}
+
 impl Default for Config {
     fn default() -> Self {
         Self {
@@ -142,6 +151,8 @@ pub struct Api {
     pub(crate) monitors: Monitors,
     /// The autoscaler's latest decisions, while this server is the leader.
     pub(crate) autoscale: AutoscaleDecisions,
+    /// Sends test messages.
+    pub(crate) notifier: Sender,
     /// Resolves image names to digests.
     pub(crate) images: ImageResolver,
     /// The OIDC identity provider.
@@ -160,6 +171,7 @@ impl Api {
         let unscoped: Arc<dyn ControlPlane> = Arc::new(control);
         let control = Scoped::new(Arc::clone(&unscoped));
         Self {
+            notifier: Sender::new(Arc::clone(&unscoped), config.tasks.deliveries.clone(), config.origin()),
             bodies: BodyBudget::new(config.bodies_bytes_max, config.body_timeout),
             readers: Subscribers::new(config.readers_max),
             waiting: WaitingRequests::new(config.bodies_bytes_max),

@@ -4,6 +4,7 @@ pub(crate) mod breaker;
 pub(crate) mod consolidation;
 pub(crate) mod cordons;
 pub(crate) mod inventory;
+mod notifications;
 pub(crate) mod orphans;
 pub(crate) mod rebalance;
 pub(crate) mod routes;

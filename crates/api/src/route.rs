@@ -191,6 +191,7 @@ pub enum Endpoint {
     PolicyList,
     PolicyRemove,
     PolicySet,
+    NotificationTest,
     SettingsChange,
     SettingsGet,
     QueueDelayDelete,

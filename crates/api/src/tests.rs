@@ -16,6 +16,7 @@ mod harness;
 mod ingress;
 pub(crate) mod input;
 mod moves;
+mod notifications;
 pub(crate) mod observability;
 mod raml;
 mod rebalance;

@@ -14,7 +14,7 @@ mod short_names;
 
 use crate::client::session::Session;
 use crate::error::Result;
-use admin::{cluster, node, server};
+use admin::{cluster, node, notification, server};
 use apps::{app, cert, config, data, group, image, job, pod, queue, route, run, secret, service, task, volume};
 use auth::context;
 use delivery::{env, perf, preview, release};
@@ -141,6 +141,9 @@ pub enum CliCommand {
     /// List and renew the certificates of routes
     #[command(subcommand)]
     Cert(cert::Cert),
+    /// List, test and remove notification channels
+    #[command(subcommand)]
+    Notification(notification::Notification),
     /// List the public addresses of apps, and the gateways
     #[command(subcommand)]
     Route(route::Route),
@@ -223,6 +226,7 @@ pub(crate) async fn run(command: &CliCommand, program: &clap::Command, session: 
         CliCommand::Cluster(it) => it.run(session).await,
         CliCommand::Auth(it) => it.run(session).await,
         CliCommand::Server(it) => it.run(session).await,
+        CliCommand::Notification(command) => command.run(session).await,
         CliCommand::Cert(it) => it.run(session).await,
         CliCommand::Route(it) => it.run(session).await,
         CliCommand::Config(it) => it.run(session).await,

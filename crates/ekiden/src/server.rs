@@ -195,7 +195,7 @@ impl Server {
             let offer = scheduler::offer_route_logins(control.clone(), url, oidc.session_ttl, oidc.recheck_interval);
             tokio::spawn(member_shutdown.clone().run_until_cancelled_owned(offer));
         }
-        let tasks = background::Config { history_dir: config.archive.clone(), ..tasks };
+        let tasks = background::Config { history_dir: config.archive.clone(), origin: config.origin(), ..tasks };
         let tasks = background::start(control.clone(), tasks, &config.tasks);
         let service = api::Api::new(control.clone(), config, metrics.clone(), shutdown.clone());
         let token_tasks = [

@@ -1,6 +1,6 @@
 //! The routes for nodes, rebalancing and orphaned containers.
 
-use super::{breaker, consolidation, cordons, inventory, orphans, rebalance, settings};
+use super::{breaker, consolidation, cordons, inventory, notifications, orphans, rebalance, settings};
 use crate::route::operation::{endpoint_spec, flag, text, texts};
 use crate::route::{Access, Action, Endpoint, Route};
 use ::cluster::Role;
@@ -10,6 +10,7 @@ use wire::v3;
 pub(crate) const ROUTES: &[Route] = &[
     SETTINGS_GET.at("GET", "/v3/settings"),
     SETTINGS_CHANGE.at("PATCH", "/v3/settings"),
+    NOTIFICATION_TEST.at("POST", "/v3/notifications/{channel}/test"),
     NODE_LIST.at("GET", "/v3/nodes"),
     NODE_GET.at("GET", "/v3/nodes/{node}"),
     NODE_DELETE.at("DELETE", "/v3/nodes/{node}"),
@@ -225,11 +226,22 @@ const SETTINGS_CHANGE: Action = Action {
     handler: |api, request| Box::pin(settings::change(api, request)),
     describe: || {
         endpoint_spec(
-            "Changes the cluster settings: exec, the snapshot store and its keys, and the protection of previews",
+            "Changes the cluster settings: exec, the snapshot store, the protection of previews, and notifications",
         )
         .query(&[flag("force", "Set the store even if a node cannot write to it.")])
         .request_body(Schema::of::<v3::ClusterSettingsChange>())
         .responses(200, "The new settings.", Schema::of::<v3::ClusterSettings>())
-        .errors(&[409])
+        .errors(&[404, 409])
+    },
+};
+
+const NOTIFICATION_TEST: Action = Action {
+    endpoint: Endpoint::NotificationTest,
+    access: Access::ClusterWide(Role::Admin),
+    handler: |api, request| Box::pin(notifications::test(api, request)),
+    describe: || {
+        endpoint_spec("Sends a test message to a notification channel, and waits for the result")
+            .responses(200, "Whether the message was accepted.", Schema::of::<v3::NotificationTest>())
+            .errors(&[404])
     },
 };

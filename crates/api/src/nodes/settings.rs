@@ -1,5 +1,6 @@
 //! Shows and changes the cluster settings. Their secrets are encrypted on arrival and never returned.
 
+use super::notifications;
 use crate::context::Api;
 use crate::route_auth;
 use crate::transport::error::Error;
@@ -28,14 +29,16 @@ struct Checked {
 pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
     let state = api.state().await?;
     let checked = if request.query.flag("check", false)? { check_nodes(api, &state, None).await } else { Vec::new() };
-    ok(&render(&state, checked))
+    ok(&render(api, &state, checked))
 }
 
 /// `PATCH /v3/settings?force=`
 pub(crate) async fn change(api: &Api, request: &Request) -> Result<Response, Error> {
     let force = request.query.flag("force", false)?;
     let requested = parse::cluster_settings(&request.object()?)?;
-    let (state, change) = (api.state().await?, encrypt(api, &requested)?);
+    let state = api.state().await?;
+    let mut prepared = notifications::prepare(api, &state, &requested.notifications)?;
+    let change = DefaultsChange { notifications: prepared.changes, ..encrypt(api, &requested)? };
     // Nodes are not asked about a change that would be rejected anyway.
     state.node_defaults().changed(change.clone()).map_err(|error| Error::Argument(error.to_string()))?;
     if let Some(PreviewAuthChange::Require(method)) = &change.preview_auth {
@@ -57,7 +60,11 @@ pub(crate) async fn change(api: &Api, request: &Request) -> Result<Response, Err
     let store = state.node_defaults().store.as_ref().map(|store| store.location.to_string());
     let by = request.principal().requester().name.clone();
     tracing::info!(exec = state.node_defaults().exec, store, by, "changed the cluster settings");
-    ok(&render(&state, Vec::new()))
+    let mut settings = render(api, &state, Vec::new());
+    for channel in &mut settings.notifications.channels {
+        channel.signing_secret = prepared.generated.remove(&channel.name);
+    }
+    ok(&settings)
 }
 
 fn encrypt(api: &Api, requested: &SettingsRequest) -> Result<DefaultsChange, Error> {
@@ -83,6 +90,7 @@ fn encrypt(api: &Api, requested: &SettingsRequest) -> Result<DefaultsChange, Err
         forget_store: requested.forget_store.clone(),
         preview_auth: requested.preview_auth.clone(),
         preview_allow: requested.preview_allow.clone(),
+        ..DefaultsChange::default()
     })
 }
 
@@ -118,7 +126,7 @@ fn require_writable(checked: &[Checked]) -> Result<(), Error> {
     Err(Error::Argument(format!("nothing was changed, because the store fails on node {node}{others}: {reason}")))
 }
 
-fn render(state: &State, checked: Vec<Checked>) -> v3::ClusterSettings {
+fn render(api: &Api, state: &State, checked: Vec<Checked>) -> v3::ClusterSettings {
     let defaults = state.node_defaults();
     let store = |store: &StoreSetting| {
         let StoreLocation { url, endpoint, region, access_key_id } = store.location.clone();
@@ -132,7 +140,7 @@ fn render(state: &State, checked: Vec<Checked>) -> v3::ClusterSettings {
         snapshot_key_ids: defaults.keys.iter().map(|key| key.id.clone()).collect(),
         preview_auth: defaults.previews.auth.as_ref().map(render_auth),
         preview_allow: defaults.previews.allow.iter().map(ToString::to_string).collect(),
-        notifications: v3::NotificationSettings::default(),
+        notifications: notifications::render(api, state),
         nodes: checked.into_iter().map(|checked| render_node(defaults, checked)).collect(),
     }
 }

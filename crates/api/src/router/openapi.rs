@@ -28,6 +28,7 @@ fn path_parameter(name: &str) -> (&'static str, &'static str) {
         "deployment" => ("A deployment ID.", "00e1de40-e1de-8000-8000-000010000000"),
         "instance" => ("An instance ID or task ID.", "00e1de40-e1de-8000-8000-000010000000"),
         "node" => ("A node name.", "n1"),
+        "channel" => ("The name of a notification channel.", "slack"),
         "code" => ("An error code.", "E0142"),
         "owner" => ("The token's name.", "ci"),
         "member" => ("A server ID.", "2"),

@@ -6,6 +6,7 @@ pub(crate) mod hosts;
 pub(crate) mod leader;
 pub(crate) mod migrate;
 pub(crate) mod node;
+pub(crate) mod notification;
 pub(crate) mod orphan;
 pub(crate) mod rebalance;
 pub(crate) mod server;

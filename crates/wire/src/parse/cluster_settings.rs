@@ -2,6 +2,7 @@
 
 use super::Problems;
 use super::lock::strict_result;
+use super::notifications::{self, NotificationsRequest};
 use super::read::Object;
 use super::route_access;
 use model::gateway::IpRange;
@@ -21,6 +22,7 @@ pub struct SettingsRequest {
     pub forget_store: Option<String>,
     pub preview_auth: Option<PreviewAuthChange>,
     pub preview_allow: Option<Vec<IpRange>>,
+    pub notifications: NotificationsRequest,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,7 +40,7 @@ pub fn cluster_settings(body: &Map<String, Value>) -> Result<SettingsRequest, Pr
     let object = Object::root(body);
     object.check_known(
         &mut problems,
-        &["exec", "snapshotStore", "snapshotKeys", "forgetStore", "previewAuth", "previewAllow"],
+        &["exec", "snapshotStore", "snapshotKeys", "forgetStore", "previewAuth", "previewAllow", "notifications"],
     );
     let exec = object.boolean(&mut problems, "exec");
     let store = object.object(&mut problems, "snapshotStore").and_then(|object| store(&mut problems, &object));
@@ -52,7 +54,12 @@ pub fn cluster_settings(body: &Map<String, Value>) -> Result<SettingsRequest, Pr
     let preview_auth = object.object(&mut problems, "previewAuth");
     let preview_auth = preview_auth.and_then(|object| route_access::preview_auth(&mut problems, &object));
     let preview_allow = route_access::each(&mut problems, &object, "previewAllow");
-    strict_result(problems, SettingsRequest { exec, store, keys, forget_store, preview_auth, preview_allow })
+    let notifications = object.object(&mut problems, "notifications");
+    let notifications = notifications.map(|object| notifications::read(&mut problems, &object)).unwrap_or_default();
+    strict_result(
+        problems,
+        SettingsRequest { exec, store, keys, forget_store, preview_auth, preview_allow, notifications },
+    )
 }
 
 fn store(problems: &mut Problems, object: &Object<'_>) -> Option<RequestedStore> {

@@ -60,6 +60,7 @@ fn request(world: &TestApi, route: &Route, group: &str) -> (String, Value) {
         ("{instance}", &task),
         ("{orphan}", &task),
         ("{deployment}", &deployment),
+        ("{channel}", "slack"),
         ("{node}", "n1"),
         ("{owner}", "viewer%20of%20%2F"),
         ("{code}", "E0142"),

@@ -21,7 +21,7 @@ pub enum Cluster {
     /// Show or change the leader
     #[command(subcommand)]
     Leader(leader::Leader),
-    /// Show or change the snapshot store and exec for all nodes
+    /// Show or change notifications, the snapshot store and exec
     #[command(subcommand)]
     Settings(settings::Settings),
     /// Save and inspect backups of the cluster state

@@ -10,22 +10,27 @@ use serde_json::Value;
 use std::fmt::Write as _;
 use std::io::{self, Write as _};
 use std::path::Path;
-use wire::v3::{ClusterSettings, ClusterSettingsChange, NodeSettings, PreviewAuth, SnapshotStore};
+use std::time::Duration;
+use wire::v3::{
+    ClusterSettings, ClusterSettingsChange, DeliveryStatus, NodeSettings, NotificationChannelChange,
+    NotificationSettingsChange, PreviewAuth, SnapshotStore,
+};
 
-const PATH: &str = "/v3/settings";
+pub(super) const PATH: &str = "/v3/settings";
 
 /// The subcommands of `ekiden cluster settings`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Settings {
     /// Show the settings, and test the snapshot store on every node
     Show,
-    /// Enable exec, set the snapshot store, or protect previews
+    /// Send notifications, enable exec, set the snapshot store, or protect previews
     Set(Box<Set>),
 }
 
 /// Change the settings of all nodes. A node's own agent.toml overrides them. Needs the admin role.
 #[derive(Clone, Debug, Default, Args)]
 #[command(after_help = AFTER_HELP, group = ArgGroup::new("change").required(true).multiple(true))]
+#[command(group = ArgGroup::new("which_channel").args(["notify", "channel"]).multiple(true))]
 pub struct Set {
     /// Allow `ekiden exec`, `port-forward` and `cp`
     #[arg(long, group = "change", value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
@@ -60,6 +65,30 @@ pub struct Set {
     /// Admit only these client addresses or networks to previews; `any` admits all
     #[arg(long, group = "change", value_name = "CIDR", value_delimiter = ',')]
     pub(crate) preview_allow: Vec<String>,
+    /// Send notifications to a Slack, Discord, ntfy, SMTP or webhook URL; `-` asks for it, and `@FILE` reads it
+    #[arg(long, group = "change", value_name = "URL")]
+    pub(crate) notify: Option<String>,
+    /// Name the new notification channel, or change the one with this name [default: its kind]
+    #[arg(long, group = "change", value_name = "NAME")]
+    pub(crate) channel: Option<String>,
+    /// Notify the channel only of these projects; `all` removes the limit
+    #[arg(long, requires = "which_channel", value_name = "PATH", value_delimiter = ',')]
+    pub(crate) projects: Vec<String>,
+    /// Notify the channel only of this severity and above [default: warning]
+    #[arg(long, requires = "which_channel", value_name = "LEVEL", value_parser = ["warning", "critical"])]
+    pub(crate) severity: Option<String>,
+    /// Read a webhook's signing secret from this file; `-` is stdin [default: generate one]
+    #[arg(long, requires = "which_channel", value_name = "FILE")]
+    pub(crate) signing_secret_file: Option<String>,
+    /// Request this URL every minute while the cluster has a leader; also `-`, `@FILE` or `none`
+    #[arg(long, group = "change", value_name = "URL")]
+    pub(crate) heartbeat: Option<String>,
+    /// Report a problem as resolved once it has stayed away this long [default: 5m]
+    #[arg(long, group = "change", value_name = "DURATION", value_parser = wire::time::parse_duration)]
+    pub(crate) resolve_after: Option<Duration>,
+    /// Link to the web UI at this URL in notifications; `none` uses the leader's address
+    #[arg(long, group = "change", value_name = "URL")]
+    pub(crate) ui_url: Option<String>,
     /// Set the store even if a node cannot write to it
     #[arg(long, requires = "snapshot_store")]
     pub(crate) force: bool,
@@ -68,6 +97,8 @@ pub struct Set {
 const AFTER_HELP: &str = "\
 Snapshots in earlier stores stay listed and restorable, and earlier keys still decrypt.
 
+  ekiden cluster settings set --notify https://hooks.slack.com/services/T0/B0/KEY
+  ekiden cluster settings set --notify - --channel on-call --severity critical
   ekiden cluster settings set --exec
   ekiden cluster settings set --preview-auth basic:admin/preview-users
   ekiden cluster settings set --snapshot-store s3://backups/prod --region eu-central-1 \\
@@ -109,7 +140,7 @@ impl Set {
         let lines = keys.iter().flat_map(|text| text.lines()).map(str::trim);
         let change = ClusterSettingsChange {
             exec: self.exec,
-            notifications: None,
+            notifications: self.notifications(session)?,
             snapshot_store: self.snapshot_store.as_ref().map(store),
             snapshot_keys: lines.filter(|line| !line.is_empty()).map(str::to_owned).collect(),
             forget_store: self.forget_store.clone(),
@@ -124,7 +155,8 @@ impl Set {
             },
         };
         let body = serde_json::to_string(&change).map_err(|err| Error::new(Kind::Unexpected, err.to_string()))?;
-        session.request_empty(Request::patch(PATH, body).with_flag("force", self.force)).await?;
+        let request = Request::patch(PATH, body).with_flag("force", self.force);
+        let (after, json) = session.request::<ClusterSettings>(request).await?;
         session.note("changed the cluster settings");
         if let Some(file) = generated {
             // It matters too much for `--quiet`.
@@ -134,7 +166,61 @@ impl Set {
             );
             session.raw_error(line.as_bytes())?;
         }
-        show(session).await
+        for channel in &after.notifications.channels {
+            if let Some(secret) = &channel.signing_secret {
+                let line = format!("the signing secret of {}, which is shown only now: {secret}\n", channel.name);
+                session.raw_error(line.as_bytes())?;
+            }
+        }
+        if self.notify.is_some() {
+            session.note("send a test message with `ekiden notification test`");
+        }
+        if (ClusterSettingsChange { notifications: None, ..change }) != ClusterSettingsChange::default() {
+            return show(session).await;
+        }
+        // Notifications change nothing on the nodes, so those are not tested.
+        if session.is_json() { session.json(&json) } else { session.card(&card(&after)) }
+    }
+
+    fn notifications(&self, session: &mut Session<'_>) -> Result<Option<NotificationSettingsChange>> {
+        let channel = NotificationChannelChange {
+            name: self.channel.clone(),
+            url: self.notify.as_ref().map(|typed| secret_url(session, typed, "Notification URL")).transpose()?,
+            projects: match &self.projects[..] {
+                [] => None,
+                [only] if only == "all" => Some(Vec::new()),
+                paths => Some(paths.to_vec()),
+            },
+            severity: self.severity.clone(),
+            signing_secret: self.signing_secret_file.as_ref().map(|file| read(session, file)).transpose()?,
+        };
+        let change = NotificationSettingsChange {
+            channel: (channel != NotificationChannelChange::default()).then_some(channel),
+            remove_channel: None,
+            heartbeat: self.heartbeat.as_ref().map(|typed| secret_url(session, typed, "Heartbeat URL")).transpose()?,
+            resolve_after_seconds: self.resolve_after.as_ref().map(Duration::as_secs),
+            ui_url: self.ui_url.clone(),
+        };
+        Ok((change != NotificationSettingsChange::default()).then_some(change))
+    }
+}
+
+/// Returns the URL that an argument stands for. `-` and `@FILE` keep it out of the shell's history.
+fn secret_url(session: &mut Session<'_>, typed: &str, label: &str) -> Result<String> {
+    match typed {
+        "-" if session.is_interactive() => {
+            session.prompt_password(&format!("{label}: ")).ok_or_else(|| Error::new(Kind::Usage, "no URL was entered"))
+        }
+        "-" => read(session, typed),
+        _ => typed.strip_prefix('@').map_or_else(|| Ok(typed.to_owned()), |file| read(session, file)),
+    }
+}
+
+pub(super) fn describe_delivery(status: &DeliveryStatus) -> String {
+    match (&status.error, &status.last_success) {
+        (Some(error), _) => format!("failed: {error}"),
+        (None, Some(time)) => format!("accepted at {time}"),
+        (None, None) => "not sent yet by this leader".to_owned(),
     }
 }
 
@@ -240,6 +326,18 @@ fn card(settings: &ClusterSettings) -> Card {
     }
     if !settings.preview_allow.is_empty() {
         card.field("preview allow", settings.preview_allow.join(", "));
+    }
+    let notifications = &settings.notifications;
+    if !notifications.channels.is_empty() {
+        let names: Vec<&str> = notifications.channels.iter().map(|channel| channel.name.as_str()).collect();
+        card.field("notify", names.join(", "));
+        card.field("resolve after", wire::time::format_seconds(notifications.resolve_after_seconds));
+    }
+    if let Some(url) = &notifications.ui_url {
+        card.field("UI URL", url.clone());
+    }
+    if let Some(status) = &notifications.heartbeat {
+        card.field("heartbeat", describe_delivery(status));
     }
     card
 }
