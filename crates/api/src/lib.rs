@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `apps` | Apps, pods, groups and instances |
 //! | `deployments` | Deployments, dry runs and locks |
+//! | `operations` | The long-running changes of every kind |
 //! | `delivery` | Releases, environments and performance reports |
 //! | `conversions` | App files, converted for the web UI |
 //! | `ingress` | Apps' public routes, gateways and the Traefik feed |
@@ -44,6 +45,7 @@ mod ingress;
 pub mod login;
 mod nodes;
 mod observability;
+mod operations;
 mod preview_jobs;
 pub mod route;
 mod route_auth;

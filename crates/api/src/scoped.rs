@@ -303,6 +303,16 @@ impl Agents for Scoped {
     fn query_data(&self, node: &NodeId, query: DataQuery) -> BoxStream<'static, DataResponse> {
         self.data(node, query)
     }
+
+    async fn cluster_state(&self, freshness: Freshness) -> Option<Arc<State>> {
+        self.view(freshness).await.ok()
+    }
+}
+
+impl background::backup_operations::Coordinator for Scoped {
+    async fn propose(&self, principal: Principal, command: Command) -> Result<Applied, SubmitError> {
+        self.submit(principal, command).await
+    }
 }
 
 impl fmt::Debug for Scoped {

@@ -18,6 +18,7 @@ pub(crate) mod input;
 mod moves;
 mod notifications;
 pub(crate) mod observability;
+mod operations;
 mod raml;
 mod rebalance;
 mod reference;

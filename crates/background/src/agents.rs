@@ -1,8 +1,9 @@
 //! Queries to agents that both tasks and API handlers send.
 
+use cluster::backups::progress;
 use cluster::recovery::BackupSearch;
-use cluster::{DataSnapshot, NodeId, PathId};
-use control::ControlPlane;
+use cluster::{DataSnapshot, NodeId, PathId, State};
+use control::{ControlPlane, Freshness};
 use futures::stream::BoxStream;
 use futures::{StreamExt, stream};
 use model::protocol::{DataQuery, DataResponse, DataState, InstanceUsage, StatsQuery, StatsResponse, Usage};
@@ -21,6 +22,11 @@ pub trait Agents: Sync {
     fn query_stats(&self, node: &NodeId, query: StatsQuery) -> BoxStream<'static, StatsResponse>;
 
     fn query_data(&self, node: &NodeId, query: DataQuery) -> BoxStream<'static, DataResponse>;
+
+    /// Returns the state whose operations decide which listed snapshots count as finished.
+    fn cluster_state(&self, _freshness: Freshness) -> impl Future<Output = Option<Arc<State>>> + Send {
+        std::future::ready(None)
+    }
 }
 
 impl Agents for Arc<dyn ControlPlane> {
@@ -30,6 +36,10 @@ impl Agents for Arc<dyn ControlPlane> {
 
     fn query_data(&self, node: &NodeId, query: DataQuery) -> BoxStream<'static, DataResponse> {
         self.data(node, query)
+    }
+
+    async fn cluster_state(&self, freshness: Freshness) -> Option<Arc<State>> {
+        self.view(freshness).await.ok()
     }
 }
 
@@ -122,19 +132,25 @@ pub async fn query_store(
 ///
 /// Returns the reason that the agent gave, or that it did not respond.
 pub async fn list_store(agents: &impl Agents, node: &NodeId, query: DataQuery) -> Result<StoreListing, String> {
-    let mut listing = StoreListing::default();
-    for response in query_store_responses(agents, node, query).await? {
-        match response {
-            DataResponse::Snapshot(snapshot, state) => {
-                listing.is_verifying |= snapshot.is_being_verified();
-                listing.snapshots.push((snapshot, state));
+    query_store_responses(agents, node, query).await.map(StoreListing::from)
+}
+
+impl From<Vec<DataResponse>> for StoreListing {
+    fn from(responses: Vec<DataResponse>) -> Self {
+        let mut listing = Self::default();
+        for response in responses {
+            match response {
+                DataResponse::Snapshot(snapshot, state) => {
+                    listing.is_verifying |= snapshot.is_being_verified();
+                    listing.snapshots.push((snapshot, state));
+                }
+                DataResponse::Incomplete { reason } => listing.incomplete = Some(reason),
+                DataResponse::Verifying => listing.is_verifying = true,
+                _ => {}
             }
-            DataResponse::Incomplete { reason } => listing.incomplete = Some(reason),
-            DataResponse::Verifying => listing.is_verifying = true,
-            _ => {}
         }
+        listing
     }
-    Ok(listing)
 }
 
 /// Searches the stores of these nodes for backups of `apps`, and keeps track of what could not be read.
@@ -171,6 +187,24 @@ async fn list_backups(agents: &impl Agents, node: &NodeId, apps: &[PathId]) -> R
 ///
 /// Returns the reason that the agent gave, or that it did not respond.
 pub async fn query_store_responses(
+    agents: &impl Agents,
+    node: &NodeId,
+    query: DataQuery,
+) -> Result<Vec<DataResponse>, String> {
+    // A backup can begin, or be discarded, while the store is being listed.
+    let before = agents.cluster_state(Freshness::Local).await;
+    let mut responses = query_agent(agents, node, query).await?;
+    for state in [before, agents.cluster_state(Freshness::Local).await].into_iter().flatten() {
+        responses.retain_mut(|response| match response {
+            DataResponse::Snapshot(snapshot, listed) => progress::reconcile(&state, snapshot, listed),
+            _ => true,
+        });
+    }
+    Ok(responses)
+}
+
+/// Returns an agent's responses as they are, including snapshots that the log has not confirmed.
+pub(crate) async fn query_agent(
     agents: &impl Agents,
     node: &NodeId,
     query: DataQuery,

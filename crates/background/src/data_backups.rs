@@ -5,10 +5,11 @@ mod observations;
 pub use observations::DataBackups;
 
 use crate::agents::{StoreListing, list_store, query_store};
+use crate::backup_operations::{self, StartError};
 use crate::runner::{RunsOn, Task};
 use cluster::backups::{self, Attempt, Listing, Observation};
-use cluster::{App, AppId, DataSnapshot, NodeId, PathId, State, Timestamp};
-use control::{ControlPlane, Freshness};
+use cluster::{App, AppId, DataSnapshot, NodeId, PathId, Principal, Rejected, State, Timestamp};
+use control::{ControlPlane, Freshness, SubmitError};
 use futures::{StreamExt as _, stream};
 use model::protocol::{DataQuery, DataState, TakeSnapshotRequest, VerifyRequest};
 use observations::Tracked;
@@ -84,7 +85,7 @@ impl DataBackupTask {
                 }
             }
             if let Some(request) = report.verification.start.filter(|it| verifying.insert(it.node.clone())) {
-                self.start_verification(&mut seen, request).await;
+                self.start_verification(&mut seen, &id, request).await;
             }
             let has_more = self.remove_expired(&state, app, &mut seen).await;
             let check_at = if has_more { now } else { report.check_at };
@@ -144,7 +145,11 @@ impl DataBackupTask {
 
     async fn start_backup(&self, seen: &mut Observation, node: NodeId, request: TakeSnapshotRequest) {
         let (snapshot, at) = (request.snapshot(), request.at);
-        let error = query_store(&self.control, &node, DataQuery::Take(Box::new(request))).await.err();
+        let error = backup_operations::start_backup(&self.control, Principal::Leader, &node, request).await.err();
+        if error.as_ref().is_some_and(must_wait) {
+            return;
+        }
+        let error = error.map(|error| error.to_string());
         let (id, volume) = (snapshot.id(), snapshot.origin.volume);
         if let Some(error) = &error {
             tracing::warn!(snapshot = %id, %node, error, "cannot start a scheduled backup");
@@ -155,9 +160,14 @@ impl DataBackupTask {
         seen.attempts.insert(volume, Attempt { at, error });
     }
 
-    async fn start_verification(&self, seen: &mut Observation, request: VerifyRequest) {
+    async fn start_verification(&self, seen: &mut Observation, app: &AppId, request: VerifyRequest) {
         let (id, node, started) = (request.snapshot.clone(), request.node.clone(), request.verification());
-        let error = query_store(&self.control, &node, DataQuery::Verify(Box::new(request))).await.err();
+        let error =
+            backup_operations::start_verification(&self.control, Principal::Leader, app.clone(), request).await.err();
+        if error.as_ref().is_some_and(must_wait) {
+            return;
+        }
+        let error = error.map(|error| error.to_string());
         if let Some(error) = &error {
             tracing::warn!(snapshot = %id, %node, error, "cannot start a scheduled verification");
         } else {
@@ -200,6 +210,11 @@ impl DataBackupTask {
         }
         has_more
     }
+}
+
+/// Returns whether another operation came first. That is no failure, and the next check asks again.
+const fn must_wait(error: &StartError) -> bool {
+    matches!(error, StartError::Submit(SubmitError::Rejected(Rejected::InProgress(_))))
 }
 
 /// Updates what is known about an app's snapshots. If its own node cannot be listed, the previous listing stays.

@@ -7,6 +7,7 @@
 //! | [`canaries`] | The leader | Compares the versions of canary releases, and submits verdicts |
 //! | [`cost`] | The leader | Records the cost history |
 //! | [`data_backups`] | The leader | Takes, verifies and expires scheduled backups of apps' data |
+//! | [`backup_operations`] | The leader | Follows backups and verifications to their end, and removes void backups |
 //! | [`volume_moves`] | The leader | Copies volumes between nodes, and advances their moves |
 //! | [`volume_usage`] | The leader | Collects the disk space that volumes use |
 //! | [`image_copies`] | The leader | Keeps each uploaded image on two nodes, and deletes unused ones |
@@ -26,6 +27,7 @@ pub mod agents;
 pub mod annotations;
 pub mod archive;
 pub mod autoscaler;
+pub mod backup_operations;
 pub mod canaries;
 pub mod cluster_backups;
 pub mod cost;
@@ -101,6 +103,7 @@ pub fn start(control: impl ControlPlane, config: Config, results: &TaskResults) 
     runner.spawn(CanaryTask::new(handle()));
     runner.spawn(CostRecorder::new(handle(), CostMeter::new(handle(), results.measurements.clone())));
     runner.spawn(DataBackupTask::new(handle(), results.data_backups.clone()));
+    runner.spawn(backup_operations::BackupOperationTask::new(handle()));
     runner.spawn(VolumeMoveTask::new(handle(), results.moves.clone()));
     runner.spawn(VolumeUsageTask::new(handle(), results.volume_usages.clone()));
     runner.spawn(ReplicationTask::new(handle(), results.monitors.clone()));

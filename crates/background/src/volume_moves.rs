@@ -2,7 +2,7 @@
 
 use crate::runner::{RunsOn, Task};
 use cluster::volume_moves::{self, Action, Attempts, Pass};
-use cluster::{AppId, Command, InstanceId, MoveStep, Principal, VolumeChange, VolumeMove};
+use cluster::{AppId, Command, InstanceId, MoveStep, Principal, VolumeChange};
 use control::{ControlPlane, CopyError, Freshness, VolumeCopy};
 use model::protocol::CopyProgress;
 use std::collections::BTreeMap;
@@ -30,8 +30,8 @@ pub enum Activity {
 pub struct MoveActivities(Arc<Mutex<BTreeMap<InstanceId, Activity>>>);
 
 impl MoveActivities {
-    pub fn of(&self, volume_move: &VolumeMove) -> Option<Activity> {
-        self.lock().get(&volume_move.target).cloned()
+    pub fn of(&self, target: InstanceId) -> Option<Activity> {
+        self.lock().get(&target).cloned()
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<InstanceId, Activity>> {

@@ -39,6 +39,7 @@ pub fn data(it: &DataSnapshot, state: DataState, nodes: Vec<String>, cluster: Cl
         reason,
         nodes,
         scheduled: it.origin.scheduled,
+        operation: None,
         other_cluster: it.origin.cluster.is_some_and(|it| it != cluster),
         verification: it.latest_verification().map(|latest| verification(&it.id(), latest)),
     }
@@ -53,6 +54,7 @@ pub fn verification(snapshot: &SnapshotName, it: &Verification) -> v3::Verificat
         started: it.started.to_string(),
         duration_ms: it.duration_ms,
         node: it.node.to_string(),
+        operation: None,
     }
 }
 

@@ -43,6 +43,10 @@ pub fn replicated_service(state: &State, app: &App, monitor: &Monitor) -> Option
         app: app.id.to_string(),
         phase: phase.to_owned(),
         replicas: roles.replicas().map(replica).collect(),
+        operation: state
+            .operations_of(&app.id)
+            .find(|operation| matches!(operation.work, model::operation::Work::Promotion { .. }))
+            .map(|operation| operation.id.to_string()),
         promoted_by: roles.promotion.map(|last| last.cause.name().to_owned()),
         promoted_at: roles.promotion.map(|last| time::print(last.at)),
     })

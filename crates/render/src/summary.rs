@@ -54,6 +54,11 @@ pub fn summary(state: &State, it: &App, now: ClusterTime, in_list: bool) -> v3::
             .as_deref()
             .filter(|dropped| dropped.is_recent(state.clock(now)))
             .map(dropped_settings),
+        operations: state
+            .operations_of(&it.id)
+            .filter(|operation| operation.app() == Some(&it.id) && operation.deployment().is_none())
+            .map(|operation| crate::operation::operation(state, operation, now))
+            .collect(),
         labels: labels(&version.spec.policy, in_list),
     }
 }

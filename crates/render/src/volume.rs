@@ -124,6 +124,7 @@ pub fn import(state: &State, app: &App, it: &Import) -> v3::Import {
         waits_for_start: it.outcome.is_none() && app.desired_count() == 0,
         error,
         started_at: time::print(it.started),
+        operation: None,
         previous_volumes: it.previous.iter().map(ToString::to_string).collect(),
     }
 }

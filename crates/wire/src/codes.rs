@@ -199,6 +199,8 @@ codes! {
     NoCanary = "E0280",
     /// No gateway could judge a canary.
     CanaryWithoutGateway = "E0281",
+/// The operation has ended, or cannot be cancelled.
+NotCancellable = "E0283",
     /// The mute limit is reached.
     TooManyMutes = "E0285",
     /// Deployments in progress have locked the app.

@@ -123,6 +123,8 @@ kinds! {
 
     /// A deployment has run for over 15 minutes.
     DeploymentSlow("deployment-slow", Warning, "deployments", "deployment-slow", status: "deploying");
+    /// An operation is past its deadline.
+    OperationStuck("operation-stuck", Warning, "deployments", "operation-stuck");
     /// A deployment has just failed.
     DeploymentFailed("deployment-failed", Notice, "deployments", "EkidenDeploymentFailed");
 

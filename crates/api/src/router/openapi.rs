@@ -32,6 +32,7 @@ fn path_parameter(name: &str) -> (&'static str, &'static str) {
         "code" => ("An error code.", "E0142"),
         "owner" => ("The token's name.", "ci"),
         "member" => ("A server ID.", "2"),
+        "operation" => ("An operation ID.", "00e1de40-e1de-8000-8000-000010000000"),
         "lock" => ("A lock ID.", "00e1de40-e1de-8000-8000-000010000000"),
         "volume" => ("A volume ID.", "00e1de40-e1de-8000-8000-000010000000"),
         "orphan" => ("The orphan's instance ID.", "00e1de40-e1de-8000-8000-000010000000"),

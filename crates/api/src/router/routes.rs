@@ -30,6 +30,7 @@ pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         delivery::routes::ROUTES,
         conversions::routes::ROUTES,
         storage::routes::ROUTES,
+        crate::operations::routes::ROUTES,
         crate::uploads::routes::ROUTES,
         certificates::routes::ROUTES,
         secrets::routes::ROUTES,

@@ -7,14 +7,14 @@ use crate::transport::request::Request;
 use crate::transport::response::{ok, path_of};
 use axum::response::{IntoResponse as _, Response};
 use background::agents::{list_store, query_store, query_store_responses};
-use cluster::{
-    App, AppSpec, Command, Condition, DataSnapshot, Instance, InstanceId, NodeId, SnapshotName, State, Volume,
-};
+use background::backup_operations::{StartError, start_backup};
+use cluster::{App, AppSpec, Command, DataSnapshot, InstanceId, NodeId, Rejected, SnapshotName, State, Timestamp};
+use control::SubmitError;
 use futures::{StreamExt as _, stream};
 use http::StatusCode;
+use model::operation::BackupRequest;
 use model::protocol::{DataQuery, DataResponse, DataState, TakeSnapshotRequest};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use wire::parse::{self, DataSnapshotRequest};
 use wire::v3;
 
@@ -30,6 +30,7 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
     let name = name.map_err(|err| Error::Argument(format!("parameter 'name' {err}")))?;
     let mut all: BTreeMap<_, (DataSnapshot, DataState, Vec<String>)> = BTreeMap::new();
     let (mut queried, mut unreachable) = (BTreeSet::new(), Vec::new());
+    let state = api.local_state().await?;
     let only_pending = request.query.flag("pending", false)?;
     let names = if only_pending { Some(Vec::new()) } else { name.as_ref().map(|name| vec![name.name.clone()]) };
     let query = names.clone().map_or(DataQuery::List, DataQuery::ListNamed);
@@ -69,7 +70,15 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
         }
         queried.insert(node);
     }
-    let state = api.local_state().await?;
+    // A queued snapshot is unknown to its agent, and a client must not take it for lost.
+    for request in state.agent_operations().filter_map(|operation| Some(&operation.backup()?.request)) {
+        if name.as_ref().is_none_or(|name| name.name == request.name)
+            && let Some((node, take)) = locate(&state, request)
+        {
+            all.entry((request.at, request.name.clone()))
+                .or_insert_with(|| (take.snapshot(), DataState::Making, vec![node.to_string()]));
+        }
+    }
     for (node, reason) in windows.failures() {
         // Older agents have no windows, and reject the query.
         let may_have_windows = state.node(node).is_some_and(|node| node.description.follows_defaults());
@@ -113,37 +122,37 @@ pub(crate) async fn take(api: &Api, request: &Request) -> Result<Response, Error
     let requested = parse::data(&request.object()?)?;
     let state = api.state().await?;
     let app = state.live_app(&requested.app).ok_or_else(|| Error::no_app(&requested.app))?;
-    let place = data_source(&state, app, &requested)?;
-    if let Some(instance) = place.instance {
+    state
+        .check_admissible(app.backup_kind(), &app.id)
+        .map_err(|rejected| start_error(request, StartError::Submit(rejected.into()), Error::NoData))?;
+    let located =
+        backup_request(&state, app, &requested, api.control.now())?.and_then(|backup| locate(&state, &backup));
+    let (node, take) =
+        located.ok_or_else(|| Error::NoData(format!("{} has no running instance and no stored data", app.id)))?;
+    if let Some(instance) = take.instance {
         // Record it in the log first, like a user's exec.
         let command = format!("{}{} --name {}", cluster::SNAPSHOT_COMMAND, requested.app, requested.name);
         api.submit(request, Command::RecordExec { instance, command }).await?;
     }
-    let volumes = app.current.spec.run.volumes.iter().filter_map(|it| match it {
-        Volume::Persistent(it) => Some(it.container_path.clone()),
-        _ => None,
-    });
-    let at = api.control.now();
-    let take = TakeSnapshotRequest {
-        name: requested.name.clone(),
-        at,
-        app: requested.app.clone(),
-        instance: place.instance,
-        reservation: place.reservation,
-        data_id: place.reservation.map(|volume| state.data_id(volume)),
-        volumes: volumes.collect(),
-        dump: app.current.spec.policy.settings.data_dump.get().cloned(),
-        keep: requested.keep,
-        cluster: Some(state.cluster()),
-        due: None,
-        initial_data: place.reservation.and_then(|volume| cluster::backups::initial_data(&state, app, volume)),
-        layout: cluster::backups::store_layout(&state),
-    };
     let snapshot = take.snapshot();
-    query_store(&api.control, &place.node, DataQuery::Take(Box::new(take))).await.map_err(Error::NoData)?;
+    let started = start_backup(&api.control, request.principal(), &node, take).await;
+    let operation = started.map_err(|error| start_error(request, error, Error::NoData))?.map(|id| id.to_string());
     tracing::info!(snapshot = %snapshot.id(), app = %snapshot.app, by = request.peer, "requested a data snapshot");
-    let nodes = vec![place.node.to_string()];
-    Ok(json(StatusCode::ACCEPTED, &render::data(&snapshot, DataState::Making, nodes, state.cluster())))
+    let rendered = render::data(&snapshot, DataState::Making, vec![node.to_string()], state.cluster());
+    Ok(json(StatusCode::ACCEPTED, &v3::DataSnapshot { operation, ..rendered }))
+}
+
+/// Gives a refusal the route's own error code, unless the caller has asked to wait for its turn.
+pub(super) fn start_error(request: &Request, error: StartError, own: impl FnOnce(String) -> Error) -> Error {
+    match error {
+        StartError::Submit(SubmitError::Rejected(Rejected::InProgress(conflict)))
+            if request.query.first("waitForLock").is_none() =>
+        {
+            own(conflict.refusal())
+        }
+        StartError::Submit(error) => error.into(),
+        StartError::Failed { reason } => own(reason),
+    }
 }
 
 /// `DELETE /v3/data/{id}?taken=`: removes the snapshot from every store.
@@ -166,50 +175,38 @@ pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Err
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-/// The source of a data snapshot.
-struct DataSource {
-    node: NodeId,
-    instance: Option<InstanceId>,
-    reservation: Option<InstanceId>,
+/// Returns the node that has the requested data now, with the request for its agent.
+fn locate(state: &State, request: &BackupRequest) -> Option<(NodeId, TakeSnapshotRequest)> {
+    let source = state.backup_source(request)?;
+    let take = cluster::backups::take_request(state, request, &source)?;
+    Some((source.node, take))
 }
 
-/// Selects the source of a snapshot. Instances without their own volume are interchangeable.
-fn data_source(state: &State, app: &Arc<App>, requested: &DataSnapshotRequest) -> Result<DataSource, Error> {
-    if app.running_import().is_some() {
-        let id = &app.id;
-        return Err(Error::NoData(format!(
-            "an import into {id} is in progress; wait for it, or run `ekiden data cancel {id}`"
-        )));
-    }
+/// Selects the data of a snapshot, if there is any. Instances without their own volume are interchangeable.
+fn backup_request(
+    state: &State,
+    app: &App,
+    requested: &DataSnapshotRequest,
+    at: Timestamp,
+) -> Result<Option<BackupRequest>, Error> {
     if app.can_wake() && app.current.spec.policy.settings.data_dump.get().is_some() {
         let id = &app.id;
         return Err(Error::NoData(format!(
             "{id} is sleeping, and its dump command needs an instance; wake it with `ekiden app start {id} --wait`"
         )));
     }
-    let runs = |it: &&Arc<Instance>| it.condition == Condition::Running;
-    let named = requested.instance.as_deref().map(|it| find_instance(state, app, it)).transpose()?;
-    let is_meant = |id: Option<InstanceId>| named.is_none_or(|it| Some(it) == id);
-    let kept = state.active_volumes(app).filter(|it| !it.unused && !it.is_standby);
-    let kept = kept.filter(|it| is_meant(it.holder)).map(|it| DataSource {
-        node: it.node.clone(),
-        instance: it.holder.and_then(|it| state.instance(it)).filter(runs).map(|it| it.id),
-        reservation: Some(it.id),
-    });
-    let mut places: Vec<DataSource> = kept.collect();
-    if places.is_empty() && app.replication.is_none() {
-        let running = state.instances_of(app).filter(runs).filter(|it| is_meant(Some(it.id)));
-        places.extend(running.last().map(|it| DataSource {
-            node: it.node.clone(),
-            instance: Some(it.id),
-            reservation: None,
-        }));
-    }
-    if places.len() > 1 {
-        let ids = places.iter().filter_map(|it| Some(it.instance?.to_string())).collect::<Vec<_>>().join(", ");
+    let instance = requested.instance.as_deref().map(|text| find_instance(state, app, text)).transpose()?;
+    let volumes = state.active_volumes(app).filter(|volume| !volume.unused && !volume.is_standby);
+    let volumes: Vec<_> = volumes.filter(|volume| instance.is_none() || volume.holder == instance).collect();
+    if volumes.len() > 1 {
+        let ids = volumes.iter().filter_map(|volume| Some(volume.holder?.to_string())).collect::<Vec<_>>().join(", ");
         return Err(Error::NoData(format!("several instances have their own data: specify one of {ids}")));
     }
-    places.pop().ok_or_else(|| Error::NoData(format!("{} has no running instance and no stored data", app.id)))
+    let volume = volumes.first().map(|volume| volume.data_id());
+    let is_running = instance.and_then(|id| state.instance(id)).is_none_or(|named| named.is_running());
+    let has_data = volume.is_some() || (app.replication.is_none() && is_running);
+    let (name, keep) = (requested.name.clone(), requested.keep);
+    Ok(has_data.then(|| BackupRequest { app: app.id.clone(), name, at, volume, instance, keep, due: None }))
 }
 
 /// Finds an instance of an app by its task ID, its instance ID, or the end of either, which `task list` prints.

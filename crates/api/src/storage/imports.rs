@@ -94,21 +94,7 @@ pub(super) fn app_id(request: &Request) -> Result<AppId, Error> {
 async fn latest(api: &Api, id: &AppId) -> Result<v3::Import, Error> {
     let state = api.state().await?;
     let app = state.live_app(id).ok_or_else(|| Error::no_app(id))?;
-    let import = app.import.as_ref();
-    let import = import.ok_or_else(|| Error::NotFound(Missing::Other, format!("{id} has had no import")))?;
-    Ok(render::import(&state, app, import))
-}
-
-/// Returns whether an import needs `force` only because of lost nodes, and will retain the volumes on them. The CLI of
-/// 0.3.0 cannot send `force`, and its own server accepted such an import.
-fn can_leave_lost_nodes(state: &State, app: &App) -> bool {
-    let mut unreachable =
-        state.active_volumes(app).filter(|volume| state.unreachable_writer(volume).is_some()).peekable();
-    state.supports(MISSING_VOLUMES)
-        && state.volume_retention_ms() > 0
-        && app.replication.is_none()
-        && unreachable.peek().is_some()
-        && unreachable.all(|volume| state.node(&volume.node).is_some_and(|node| node.is_lost()))
+    render::latest_import(&state, app).ok_or_else(|| Error::NotFound(Missing::Other, format!("{id} has had no import")))
 }
 
 /// Rejects a name with snapshots of several volumes for an app that has several `volumes`. Its newest snapshot could

@@ -43,7 +43,10 @@ async fn latest(api: &Api, id: &AppId) -> Result<v3::VolumeMove, Error> {
         None => Error::no_app(id),
     })?;
     let mut rendered = render::volume_move(id, latest);
-    match api.moves.of(latest).filter(|_| latest.is_running()) {
+    let work = model::operation::Work::Move { target: latest.target };
+    rendered.operation =
+        state.operations().rfind(|operation| operation.work == work).map(|operation| operation.id.to_string());
+    match api.moves.of(latest.target).filter(|_| latest.is_running()) {
         Some(Activity::Waiting(reason)) => rendered.waiting = Some(reason),
         Some(Activity::Copying(progress)) => {
             rendered.changed_bytes = Some(progress.changed_bytes);

@@ -5,7 +5,7 @@ use crate::context::Api;
 use crate::transport::error::{Error, Missing, json};
 use crate::transport::request::Request;
 use axum::response::Response;
-use background::agents::query_store;
+use background::backup_operations::start_verification;
 use cluster::backups::temporary_instance::{self, NoRoom};
 use cluster::{DataSnapshot, SnapshotName};
 use http::StatusCode;
@@ -47,11 +47,13 @@ pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Erro
     let verify = temporary_instance::request(&state, app, snapshot, nodes, api.control.now())
         .map_err(|NoRoom(reason)| Error::NotVerifiable(cannot(&reason)))?;
     let (node, started) = (verify.node.clone(), verify.verification());
-    let response = query_store(&api.control, &node, DataQuery::Verify(Box::new(verify))).await;
-    response.map_err(|reason| Error::NotVerifiable(cannot(&reason)))?;
+    let begun = start_verification(&api.control, request.principal(), app.id.clone(), verify).await;
+    let begun =
+        begun.map_err(|error| data::start_error(request, error, |reason| Error::NotVerifiable(cannot(&reason))))?;
+    let operation = begun.map(|id| id.to_string());
     api.data_backups.invalidate(&id.name);
     tracing::info!(snapshot = %id, %node, by = request.peer, "requested a verification");
-    Ok(json(StatusCode::ACCEPTED, &render::verification(&id, &started)))
+    Ok(json(StatusCode::ACCEPTED, &wire::v3::Verification { operation, ..render::verification(&id, &started) }))
 }
 
 /// Finds a snapshot by its name, or else the newest snapshot of the app with that name.

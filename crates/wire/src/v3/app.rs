@@ -101,6 +101,9 @@ pub struct AppSummary {
     pub dropped_settings: Option<DroppedSettings>,
     /// The labels. Lists include at most 32 and omit long ones.
     pub labels: BTreeMap<String, String>,
+    /// Its waiting and running operations, apart from its deployment.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub operations: Vec<super::Operation>,
 }
 
 /// The backup schedule, job settings and routes that an app lost in a `/v2` write.

@@ -64,6 +64,9 @@ pub struct DataSnapshot {
     /// Its most recent verification.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verification: Option<Verification>,
+    /// The ID of its operation, in the response that starts it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operation: Option<String>,
 }
 
 /// A test restore of a snapshot into a temporary, isolated instance.
@@ -84,6 +87,9 @@ pub struct Verification {
     pub duration_ms: u64,
     /// The node that ran it.
     pub node: String,
+    /// The ID of its operation, in the response that starts it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operation: Option<String>,
 }
 
 /// Body of `POST /v3/verifications`.

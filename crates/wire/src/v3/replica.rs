@@ -26,6 +26,9 @@ pub struct ReplicatedService {
     /// When the primary last changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub promoted_at: Option<String>,
+    /// The ID of the switchover or failover that is in progress.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operation: Option<String>,
 }
 
 /// One replica of a service.

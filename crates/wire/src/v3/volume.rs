@@ -139,6 +139,9 @@ pub struct VolumeMove {
     pub error: Option<String>,
     /// When it started.
     pub started_at: String,
+    /// The ID of its operation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operation: Option<String>,
 }
 
 /// Body of `POST /v3/imports/{id}`. Set exactly one of `snapshot`, `reset` and `empty`.
@@ -192,4 +195,7 @@ pub struct Import {
     pub started_at: String,
     /// The volumes that the app used before.
     pub previous_volumes: Vec<String>,
+    /// The ID of its operation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operation: Option<String>,
 }
