@@ -2,6 +2,7 @@
 
 mod nodes;
 mod notifications;
+mod operations;
 mod outcomes;
 
 use crate::findings::Findings;
@@ -22,6 +23,7 @@ pub fn problems(state: &State, observations: &Observations, now: ClusterTime) ->
     let (input, mut found) = (Input { state, seen: observations, now }, Findings::default());
     nodes::check(input, &mut found);
     // A check that attributes other checks' problems to its own must run after them.
+    operations::check(input, &mut found);
     outcomes::check(input, &mut found);
     notifications::check(input, &mut found);
     found.withhold_unsafe_fixes();

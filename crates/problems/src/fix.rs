@@ -17,6 +17,7 @@ pub enum Action {
     ReplaceInstance(InstanceId),
     TakeSnapshot(AppId),
     RollBackDeployment(DeploymentId),
+    CancelOperation(model::OperationId),
     RenewCertificate(String),
     ApproveEdge(NodeId),
     RemoveGateway(NodeId),
@@ -51,6 +52,7 @@ impl Action {
             | Self::ReplaceInstance(_)
             | Self::TakeSnapshot(_)
             | Self::RollBackDeployment(_)
+            | Self::CancelOperation(_)
             | Self::RenewCertificate(_)
             | Self::ApproveEdge(_)
             | Self::RemoveGateway(_)
@@ -68,6 +70,7 @@ impl Action {
             Self::RollBackApp(app) => ("roll-back-app", format!("ekiden rollback {app}")),
             Self::ReplaceInstance(id) => ("replace-instance", format!("ekiden task kill {id}")),
             Self::TakeSnapshot(app) => ("take-snapshot", format!("ekiden data snapshot {app}")),
+            Self::CancelOperation(id) => ("cancel-operation", format!("ekiden operation cancel {id}")),
             Self::RollBackDeployment(id) => ("roll-back-deployment", format!("ekiden deployment rollback {id}")),
             Self::RenewCertificate(name) => ("renew-certificate", format!("ekiden cert renew {}", shell_quote(name))),
             Self::ApproveEdge(node) => ("approve-edge", format!("ekiden route approve-edge {node}")),
@@ -83,6 +86,7 @@ impl Action {
         let (label, method, path, field) = match self {
             Self::RestartApp(app) => ("Restart", "POST", format!("/v2/apps{app}/restart"), None),
             Self::TakeSnapshot(app) => ("Take a snapshot", "POST", "/v3/data".to_owned(), Some(("app", app.as_str()))),
+            Self::CancelOperation(id) => ("Cancel", "POST", format!("/v3/operations/{id}/cancel"), None),
             Self::RollBackDeployment(id) => ("Roll back", "POST", format!("/v3/deployments/{id}/rollback"), None),
             Self::RenewCertificate(name) => {
                 ("Renew", "POST", "/v3/certificates/renew".to_owned(), Some(("host", name.as_str())))

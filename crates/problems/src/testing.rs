@@ -2,6 +2,7 @@
 
 mod nodes;
 mod notifications;
+mod operations;
 mod outcomes;
 mod scenario;
 
@@ -20,6 +21,7 @@ pub fn scenario(kind: Kind) -> Scenario {
     let mut recipes: Vec<Recipe> = Vec::new();
     recipes.extend(nodes::RECIPES);
     // Each module of checks has its recipes in a module of the same name.
+    recipes.extend(operations::RECIPES);
     recipes.extend(outcomes::RECIPES);
     recipes.extend(notifications::RECIPES);
     let recipe = recipes.iter().find(|recipe| recipe.0 == kind);
