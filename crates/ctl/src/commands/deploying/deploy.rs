@@ -21,7 +21,7 @@ use wire::v2::{AppSingle, DeploymentResult};
 use wire::v3::DeployResponse;
 
 /// Enough for an ordinary rollout, such as the one that `ekiden config set` has just started.
-const RUNNING_DEPLOYMENT_WAIT: Duration = Duration::from_mins(2);
+pub(crate) const RUNNING_DEPLOYMENT_WAIT: Duration = Duration::from_mins(2);
 
 /// Create or update apps from app files.
 #[derive(Clone, Debug, Args)]

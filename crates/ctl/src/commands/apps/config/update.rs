@@ -77,7 +77,18 @@ impl UpdateOptions {
         if let Some(file) = &edited {
             write(&session.path(&file.name), file)?;
         }
-        let accepted = update.deploy(session, self.force).await.map_err(|err| match &selection.file {
+        let accepted = match update.deploy(session, self.force).await {
+            Err(err)
+                if self.wait.is_wanted
+                    && !session.waits_for_locks()
+                    && err.code.as_deref() == Some(wire::codes::Code::Locked.name()) =>
+            {
+                session.wait_for_locks(deploy::RUNNING_DEPLOYMENT_WAIT.min(self.wait.limit(std::time::Duration::ZERO)));
+                update.deploy(session, self.force).await
+            }
+            sent => sent,
+        };
+        let accepted = accepted.map_err(|err| match &selection.file {
             Some(file) => err.detail(format!("{} has the change, but the running apps do not have it yet", file.name)),
             None => err,
         })?;
