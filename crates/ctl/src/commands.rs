@@ -69,6 +69,9 @@ pub enum CliCommand {
     /// Watch, pause and cancel deployments
     #[command(subcommand)]
     Deployment(deployment::Deployment),
+    /// List, watch and cancel deploys, imports, backups and other long changes
+    #[command(subcommand)]
+    Operation(inspect::operation::Operation),
     /// List, inspect and kill tasks, the instances of apps
     #[command(subcommand)]
     Task(task::Task),
@@ -221,6 +224,7 @@ pub(crate) async fn run(command: &CliCommand, program: &clap::Command, session: 
         CliCommand::Group(it) => it.run(session).await,
         CliCommand::Pod(it) => it.run(session).await,
         CliCommand::Deployment(it) => it.run(session).await,
+        CliCommand::Operation(operation) => operation.run(session).await,
         CliCommand::Task(it) => it.run(session).await,
         CliCommand::Node(it) => it.run(session).await,
         CliCommand::Cluster(it) => it.run(session).await,

@@ -34,6 +34,7 @@ enum ObjectKind {
     /// An app, a pod or a group.
     Path,
     Deployment,
+    Operation,
     Task,
     Node,
     Orphan,
@@ -89,6 +90,7 @@ fn object_kind(path: &[String], arg: &Arg) -> Option<ObjectKind> {
         "pod" => Some(ObjectKind::Pod),
         "group" => Some(ObjectKind::Group),
         "deployment" => Some(ObjectKind::Deployment),
+        "operation" => Some(ObjectKind::Operation),
         "task" => Some(ObjectKind::Task),
         "node" | "upgrade" => Some(ObjectKind::Node),
         "orphan" => Some(ObjectKind::Orphan),

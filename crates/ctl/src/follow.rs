@@ -2,6 +2,7 @@
 
 mod canaries;
 mod failures;
+pub(crate) mod operations;
 
 pub(crate) use failures::{diagnosis_lines, failure_lines, repeats};
 

@@ -8,6 +8,7 @@ pub(crate) mod exec;
 pub(crate) mod explain;
 pub(crate) mod logs;
 pub(crate) mod open;
+pub(crate) mod operation;
 pub(crate) mod port_forward;
 pub(crate) mod recommend;
 pub(crate) mod runbook;

@@ -59,6 +59,7 @@ fn app_id(command: &mut CliCommand) -> Option<&mut String> {
         CliCommand::Cluster(Cluster::Events(it)) => it.id.as_mut(),
         CliCommand::Open(it) => it.id.as_mut(),
         CliCommand::Queue(it) => it.app.as_mut(),
+        CliCommand::Operation(super::inspect::operation::Operation::List { app, .. }) => app.as_mut(),
         CliCommand::Deployment(Deployment::List(it)) => it.app.as_mut(),
         CliCommand::Locks(it) => it.id.as_mut(),
         CliCommand::Task(Task::List(it)) => it.app.as_mut(),

@@ -6,6 +6,7 @@ use crate::client::session::Session;
 use crate::commands::apps::image;
 use crate::commands::apps::volume::moving;
 use crate::error::{Error, Kind, Result};
+use crate::follow::operations;
 use crate::output::table::Tone;
 use crate::text;
 use clap::Args;
@@ -125,21 +126,21 @@ impl Drain {
     async fn follow(&self, session: &mut Session<'_>) -> Result<()> {
         let begun = Instant::now();
         let mut reported = None;
-        loop {
+        // The operation goes on while instances that cannot move remain, so the node decides when to stop waiting.
+        let emptied = operations::until_ended(session, None, Some(self.timeout), async |session, _| {
             let (node, _) = session.request::<v3::Node>(Request::get(super::path(&self.id))).await?;
             let left = node.n_instances;
             if left == 0 {
-                image::wait_until_copied(session, &self.id, self.timeout.saturating_sub(begun.elapsed())).await?;
-                session.note_toned("✓ ", Tone::Good, &format!("{} is empty", self.id));
-                return Ok(());
+                return Ok(Some(()));
             }
             if node.cordon.as_ref().is_none_or(|it| !it.drain) {
                 return Err(Error::new(Kind::Superseded, format!("the drain of {} was cancelled", self.id)));
             }
-            if reported.replace(left) != Some(left) {
+            if reported != Some(left) {
                 session.note(&format!("{} on {}", text::count(left as usize, "instance"), self.id));
                 // The server simulates the drain to build this plan, so request it only after a change.
                 let (plan, _) = self.plan(session).await?;
+                reported = Some(left);
                 let stay: u32 = plan.stays.iter().map(|it| it.instances).sum();
                 if stay >= left {
                     self.print_plan(session, &plan);
@@ -147,12 +148,15 @@ impl Drain {
                     return Err(Error::new(Kind::CannotPlace, what).hint("the node stays cordoned"));
                 }
             }
-            let Some(rest) = self.timeout.checked_sub(begun.elapsed()) else {
-                let what = format!("{} still has {}", self.id, text::count(left as usize, "instance"));
-                let help = format!("the drain continues; cancel it with `ekiden node uncordon {}`", self.id);
-                return Err(Error::new(Kind::TimedOut, what).hint(help));
-            };
-            tokio::time::sleep(session.intervals().poll.min(rest)).await;
+            Ok(None)
+        });
+        if emptied.await?.is_none() {
+            let left = reported.map_or_else(|| "instances".to_owned(), |left| text::count(left as usize, "instance"));
+            let help = format!("the drain continues; cancel it with `ekiden node uncordon {}`", self.id);
+            return Err(Error::new(Kind::TimedOut, format!("{} still has {left}", self.id)).hint(help));
         }
+        image::wait_until_copied(session, &self.id, self.timeout.saturating_sub(begun.elapsed())).await?;
+        session.note_toned("✓ ", Tone::Good, &format!("{} is empty", self.id));
+        Ok(())
     }
 }

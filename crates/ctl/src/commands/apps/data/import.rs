@@ -6,8 +6,8 @@ use crate::client::session::Session;
 use crate::commands::apps::volume;
 use crate::commands::change;
 use crate::error::{Error, Kind, Result};
+use crate::follow::operations;
 use crate::output::table::Tone;
-use crate::progress::Progress;
 use crate::text;
 use clap::Args;
 use serde_json::json;
@@ -150,7 +150,7 @@ impl ImportOptions {
             session.note(&format!("`ekiden app show {app}` shows the progress"));
             return change::done(session, "started");
         }
-        let import = self.follow(session, import).await?;
+        let import = self.follow(session, &import).await?;
         if import.status != "succeeded" && loss.is_some() {
             let error =
                 outcome_error(session, &import, &request).await.detail(format!("{app} still waits for its data"));
@@ -171,30 +171,21 @@ impl ImportOptions {
         change::done(session, "succeeded")
     }
 
-    /// Polls the import until it has finished. A leader change does not interrupt this.
-    async fn follow(&self, session: &mut Session<'_>, mut import: v3::Import) -> Result<v3::Import> {
-        let (app, started) = (import.app.clone(), Instant::now());
-        let mut progress = Progress::new(session, false);
-        let result = loop {
-            if import.status != "running" {
-                break Ok(import);
-            }
-            if started.elapsed() > self.timeout {
-                let what = format!("the import into {app} is still running after {}", text::duration(self.timeout));
-                let hint = format!("`ekiden app show {app}` shows its progress; `ekiden data cancel {app}` cancels it");
-                break Err(Error::new(Kind::TimedOut, what).hint(hint));
-            }
-            progress.show(session, import.progress.as_slice(), &[]);
-            tokio::time::sleep(session.intervals().poll).await;
-            match session.request::<v3::Import>(Request::get(path(&app))).await {
-                Ok((now, _)) if now.id == import.id => import = now,
-                Ok(_) => break Err(Error::new(Kind::Superseded, format!("a newer import into {app} has started"))),
-                Err(error) if matches!(error.kind, Kind::Unreachable | Kind::Temporary) => {}
-                Err(error) => break Err(error),
-            }
-        };
-        progress.clear(session);
-        result
+    async fn follow(&self, session: &mut Session<'_>, started: &v3::Import) -> Result<v3::Import> {
+        let app = &started.app;
+        let ended =
+            operations::until_ended(session, started.operation.as_deref(), Some(self.timeout), async |session, _| {
+                let (import, _) = session.request::<v3::Import>(Request::get(path(app))).await?;
+                if import.id != started.id {
+                    return Err(Error::new(Kind::Superseded, format!("a newer import into {app} has started")));
+                }
+                Ok((import.status != "running").then_some(import))
+            });
+        ended.await?.ok_or_else(|| {
+            let what = format!("the import into {app} is still running after {}", text::duration(self.timeout));
+            let hint = format!("`ekiden app show {app}` shows its progress; `ekiden data cancel {app}` cancels it");
+            Error::new(Kind::TimedOut, what).hint(hint)
+        })
     }
 }
 

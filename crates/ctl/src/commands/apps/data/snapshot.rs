@@ -3,6 +3,7 @@
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
+use crate::follow::operations;
 use crate::text;
 use clap::Args;
 use std::time::Instant;
@@ -50,46 +51,11 @@ impl Snapshot {
         let begun = Instant::now();
         let body = serde_json::to_string(&body).map_err(|err| Error::new(Kind::Unexpected, err.to_string()))?;
         let (mut it, mut value) = session.request::<DataSnapshot>(Request::post("/v3/data", body)).await?;
-        let mut failed_polls = 0;
-        while it.status == "making" && !self.detach {
-            tokio::time::sleep(session.intervals().poll).await;
-            // This request does not read the store, which may be slow. The next one reports any error.
-            let pending = Request::get("/v3/data").with("name", &it.name).with("pending", "true");
-            if let Ok((list, _)) = session.request::<DataList>(pending).await {
-                match list.snapshots.into_iter().find(|pending| pending.id == it.id) {
-                    Some(pending) if pending.status == "making" => continue,
-                    Some(pending) if pending.status == "failed" => {
-                        it = pending;
-                        break;
-                    }
-                    _ => {}
-                }
-            }
-            let (list, all) = session.request::<DataList>(Request::get("/v3/data").with("name", &it.name)).await?;
-            let Some(index) = list.snapshots.iter().position(|now| now.id == it.id) else {
-                let Some(store) = list.unreachable.iter().find(|store| it.nodes.contains(&store.node)) else {
-                    let err = Error::new(Kind::Failed, format!("snapshot {} was interrupted", it.id));
-                    return Err(err.hint("its agent may have restarted; take another snapshot"));
-                };
-                failed_polls += 1;
-                if failed_polls < FAILED_POLLS_MAX {
-                    continue;
-                }
-                let message = format!("cannot confirm snapshot {} on node {}: {}", it.id, store.node, store.reason);
-                return Err(Error::new(Kind::Failed, message).hint("`ekiden data list` shows whether it was stored"));
-            };
-            (it, value, failed_polls) = (list.snapshots[index].clone(), all["snapshots"][index].clone(), 0);
-            let is_beside = |other: &&DataSnapshot| {
-                other.status == "kept" && !other.scheduled && !other.other_cluster && other.nodes == it.nodes
-            };
-            let n_kept = list.snapshots.iter().filter(is_beside).count();
-            if it.status == "kept" && n_kept > self.keep as usize {
-                session.note(&format!(
-                    "warning: {n_kept} snapshots of {} remain; the older ones are verified, are of an earlier volume or \
-                     release, or could not be removed (see the agent's log)",
-                    it.name
-                ));
-            }
+        if it.status == "making"
+            && !self.detach
+            && let Some(ended) = self.follow(session, &it).await?
+        {
+            (it, value) = ended;
         }
         if let Some(why) = &it.reason {
             let err = Error::new(Kind::Failed, format!("snapshot {} failed: {why}", it.id));
@@ -113,5 +79,45 @@ impl Snapshot {
             }
         }
         Ok(())
+    }
+
+    /// Waits for the snapshot, and returns its entry in the list.
+    async fn follow(
+        &self,
+        session: &mut Session<'_>,
+        started: &DataSnapshot,
+    ) -> Result<Option<(DataSnapshot, serde_json::Value)>> {
+        let (id, mut failed_polls) = (&started.id, 0);
+        operations::until_ended(session, started.operation.as_deref(), None, async |session, ended| {
+            if let Some(why) = ended.and_then(|ended| ended.detail) {
+                return Err(Error::new(Kind::Failed, format!("snapshot {id} failed: {why}"))
+                    .hint("earlier snapshots are unchanged"));
+            }
+            let (list, all) = session.request::<DataList>(Request::get("/v3/data").with("name", &started.name)).await?;
+            let Some((index, listed)) = list.snapshots.iter().enumerate().find(|(_, listed)| listed.id == *id) else {
+                let Some(store) = list.unreachable.iter().find(|store| started.nodes.contains(&store.node)) else {
+                    let err = Error::new(Kind::Failed, format!("snapshot {id} was interrupted"));
+                    return Err(err.hint("its agent may have restarted; take another snapshot"));
+                };
+                failed_polls += 1;
+                let message = format!("cannot confirm snapshot {id} on node {}: {}", store.node, store.reason);
+                let kind = if failed_polls < FAILED_POLLS_MAX { Kind::Temporary } else { Kind::Failed };
+                return Err(Error::new(kind, message).hint("`ekiden data list` shows whether it was stored"));
+            };
+            failed_polls = 0;
+            let is_beside = |other: &&DataSnapshot| {
+                other.status == "kept" && !other.scheduled && !other.other_cluster && other.nodes == listed.nodes
+            };
+            let n_kept = list.snapshots.iter().filter(is_beside).count();
+            if listed.status == "kept" && n_kept > self.keep as usize {
+                session.note(&format!(
+                    "warning: {n_kept} snapshots of {} remain; the older ones are verified, are of an earlier volume \
+                     or release, or could not be removed (see the server's log)",
+                    listed.name
+                ));
+            }
+            Ok((listed.status != "making").then(|| (listed.clone(), all["snapshots"][index].clone())))
+        })
+        .await
     }
 }

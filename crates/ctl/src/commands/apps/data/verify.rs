@@ -3,11 +3,12 @@
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
+use crate::follow::operations;
 use crate::output::table::Tone;
 use crate::text;
 use clap::Args;
 use serde_json::json;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use wire::v3::{DataList, Verification, VerificationRequest};
 
 /// Test a snapshot by restoring it into a temporary instance.
@@ -58,32 +59,37 @@ impl Verify {
         Ok(())
     }
 
-    /// Polls the verification until it has finished. A leader change does not interrupt this.
-    async fn follow(&self, session: &Session<'_>, started: Verification) -> Result<Verification> {
-        let (id, begun) = (&started.snapshot, Instant::now());
+    async fn follow(&self, session: &mut Session<'_>, started: Verification) -> Result<Verification> {
+        let id = &started.snapshot;
         let name = id.split_once('@').map_or(id.as_str(), |(name, _)| name);
-        while begun.elapsed() < self.timeout {
-            tokio::time::sleep(session.intervals().poll).await;
-            let list = match session.request::<DataList>(Request::get("/v3/data").with("name", name)).await {
-                Ok((list, _)) => list,
-                Err(error) if matches!(error.kind, Kind::Unreachable | Kind::Temporary) => continue,
-                Err(error) => return Err(error),
-            };
-            let snapshot = list.snapshots.into_iter().find(|it| it.id == *id);
-            let is_listed = match &snapshot {
-                Some(snapshot) => snapshot.nodes.contains(&started.node),
-                None => list.unreachable.is_empty(),
-            };
-            match snapshot.and_then(|it| it.verification).filter(|it| it.started >= started.started) {
-                Some(result) if result.status != "running" => return Ok(result),
-                None if is_listed => {
-                    let error = Error::new(Kind::Temporary, format!("the verification of {id} was interrupted"));
-                    return Err(error.hint("its agent may have restarted; run the command again"));
-                }
-                _ => {}
-            }
-        }
-        let what = format!("the verification of {id} has no result after {}", text::duration(self.timeout));
-        Err(Error::new(Kind::TimedOut, what).hint("`ekiden data list` shows the result when it has finished"))
+        let ended = operations::until_ended(
+            session,
+            started.operation.as_deref(),
+            Some(self.timeout),
+            async |session, ended| {
+                let (list, _) = session.request::<DataList>(Request::get("/v3/data").with("name", name)).await?;
+                let snapshot = list.snapshots.into_iter().find(|snapshot| snapshot.id == *id);
+                let is_listed = snapshot
+                    .as_ref()
+                    .map_or(list.unreachable.is_empty(), |snapshot| snapshot.nodes.contains(&started.node));
+                Ok(
+                    match snapshot
+                        .and_then(|snapshot| snapshot.verification)
+                        .filter(|result| result.started >= started.started)
+                    {
+                        Some(result) => (result.status != "running").then_some(Ok(result)),
+                        None => (is_listed || ended.is_some_and(|ended| ended.status != "succeeded")).then(|| {
+                            let error =
+                                Error::new(Kind::Temporary, format!("the verification of {id} was interrupted"));
+                            Err(error.hint("its agent may have restarted; run the command again"))
+                        }),
+                    },
+                )
+            },
+        );
+        ended.await?.unwrap_or_else(|| {
+            let what = format!("the verification of {id} has no result after {}", text::duration(self.timeout));
+            Err(Error::new(Kind::TimedOut, what).hint("`ekiden data list` shows the result when it has finished"))
+        })
     }
 }

@@ -5,6 +5,7 @@ use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::commands::change;
 use crate::error::{Error, Kind, Result};
+use crate::follow::operations;
 use crate::output::table::Tone;
 use crate::text;
 use clap::Args;
@@ -48,24 +49,20 @@ impl Switchover {
         }
         let body = json!(SwitchoverRequest { to: self.to.clone(), force: self.force }).to_string();
         let begun = Instant::now();
-        let (mut current, _) =
+        let (started, _) =
             session.request::<ReplicatedService>(Request::post(format!("/v3/switchovers{id}"), body)).await?;
         let hint = format!("run `ekiden service replicas {id}`");
-        while current.phase != "serving" {
-            if begun.elapsed() > self.timeout {
-                let what = format!("the switchover of {id} has not finished after {}", text::duration(self.timeout));
-                return Err(Error::new(Kind::TimedOut, what).hint(hint));
-            }
-            tokio::time::sleep(session.intervals().poll).await;
-            match replicas::fetch(session, id).await {
-                Ok(found) => {
-                    let removed = || Error::new(Kind::Superseded, format!("{id} no longer has replicas"));
-                    current = found.into_iter().find(|service| service.app == *id).ok_or_else(removed)?;
-                }
-                Err(error) if matches!(error.kind, Kind::Unreachable | Kind::Temporary) => {}
-                Err(error) => return Err(error),
-            }
-        }
+        let ended =
+            operations::until_ended(session, started.operation.as_deref(), Some(self.timeout), async |session, _| {
+                let found = replicas::fetch(session, id).await?.into_iter().find(|service| service.app == *id);
+                let current =
+                    found.ok_or_else(|| Error::new(Kind::Superseded, format!("{id} no longer has replicas")))?;
+                Ok((current.phase == "serving").then_some(current))
+            });
+        let Some(current) = ended.await? else {
+            let what = format!("the switchover of {id} has not finished after {}", text::duration(self.timeout));
+            return Err(Error::new(Kind::TimedOut, what).hint(hint));
+        };
         let node = primary_node(&current).unwrap_or_default();
         if from == Some(node) || self.to.as_deref().is_some_and(|to| to != node) {
             let what = format!("the standby did not take over; the primary of {id} is on {node}");

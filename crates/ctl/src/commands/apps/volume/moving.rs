@@ -5,8 +5,8 @@ use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::commands::change;
 use crate::error::{Error, Kind, Result};
+use crate::follow::operations;
 use crate::output::table::Tone;
-use crate::progress::Progress;
 use crate::text;
 use clap::Args;
 use serde_json::json;
@@ -205,45 +205,22 @@ async fn follow(session: &mut Session<'_>, started: VolumeMove, timeout: Option<
     Ok(())
 }
 
-/// Polls a move until it has ended. A leader change does not interrupt this.
-async fn poll(session: &mut Session<'_>, mut current: VolumeMove, timeout: Option<Duration>) -> Result<VolumeMove> {
-    let (app, begun) = (current.app.clone(), Instant::now());
-    let mut progress = Progress::new(session, false);
-    let result = loop {
-        if !matches!(current.status.as_str(), "copying" | "finishing") {
-            break Ok(current);
-        }
-        if let Some(timeout) = timeout.filter(|timeout| begun.elapsed() > *timeout) {
-            let what = format!("the move of {app} is still running after {}", text::duration(timeout));
-            let hint = format!("`ekiden volume move {app}` follows it; `ekiden volume move {app} --cancel` cancels it");
-            break Err(Error::new(Kind::TimedOut, what).hint(hint));
-        }
-        let line = describe(&current, session.draws_data_in_place());
-        progress.show(session, &[line], &[]);
-        tokio::time::sleep(session.intervals().poll).await;
-        match session.request::<VolumeMove>(Request::get(path(&app))).await {
-            Ok((now, _)) if now.target == current.target => current = now,
-            Ok(_) => break Err(Error::new(Kind::Superseded, format!("a newer move of {app} has started"))),
-            Err(error) if matches!(error.kind, Kind::Unreachable | Kind::Temporary) => {}
-            Err(error) if error.kind == Kind::NotFound => {
-                break Err(Error::new(Kind::Superseded, format!("{app} was removed, which cancelled its move")));
+/// Waits until a move has ended.
+async fn poll(session: &mut Session<'_>, started: VolumeMove, timeout: Option<Duration>) -> Result<VolumeMove> {
+    let app = &started.app;
+    let ended =
+        operations::until_ended(session, started.operation.as_deref(), timeout, async |session, _| {
+            match session.request_optional::<VolumeMove>(Request::get(path(app))).await? {
+                Some((now, _)) if now.target == started.target => {
+                    Ok((!matches!(now.status.as_str(), "copying" | "finishing")).then_some(now))
+                }
+                Some(_) => Err(Error::new(Kind::Superseded, format!("a newer move of {app} has started"))),
+                None => Err(Error::new(Kind::Superseded, format!("{app} was removed, which cancelled its move"))),
             }
-            Err(error) => break Err(error),
-        }
-    };
-    progress.clear(session);
-    result
-}
-
-/// Describes the progress. In a log, where each change adds a line, it advances in tenths.
-fn describe(current: &VolumeMove, is_terminal: bool) -> String {
-    let phase = if current.status == "finishing" { "copying the last changes" } else { "copying while the app runs" };
-    match (&current.waiting, current.received_bytes.zip(current.changed_bytes)) {
-        (Some(reason), _) => reason.clone(),
-        (None, Some((received, changed))) if received > 0 => {
-            let step = if is_terminal { 1 } else { (changed / 10).max(1) };
-            format!("{phase}: {} of {}", text::bytes(received.min(changed) / step * step), text::bytes(changed))
-        }
-        _ => phase.to_owned(),
-    }
+        });
+    ended.await?.ok_or_else(|| {
+        let what = format!("the move of {app} is still running after {}", text::duration(timeout.unwrap_or_default()));
+        let hint = format!("`ekiden volume move {app}` follows it; `ekiden volume move {app} --cancel` cancels it");
+        Error::new(Kind::TimedOut, what).hint(hint)
+    })
 }
