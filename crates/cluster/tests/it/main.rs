@@ -12,6 +12,7 @@ mod format_versions;
 mod job_runs;
 mod mounted_files;
 mod nodes;
+mod operations;
 mod preview_data;
 mod preview_jobs;
 mod previews;

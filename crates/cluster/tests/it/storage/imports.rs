@@ -46,8 +46,8 @@ fn import_swaps_volumes_when_the_new_instance_is_healthy() {
     let node = |it: &[InstanceId]| cluster.state.reservation(it[0]).unwrap().node.clone();
     assert!(new != old && node(&new) == node(&old));
     assert_eq!(assigned_snapshot(&cluster).as_deref(), Some(SNAPSHOT));
-    assert!(matches!(start(&mut cluster), Err(Rejected::VolumeConflict(_))));
-    assert!(matches!(change(&mut cluster, VolumeChange::Remove { volume: old[0] }), Err(Rejected::VolumeConflict(_))));
+    assert!(matches!(start(&mut cluster), Err(Rejected::InProgress(_))));
+    assert!(matches!(change(&mut cluster, VolumeChange::Remove { volume: old[0] }), Err(Rejected::InProgress(_))));
 
     cluster.run_agents(Health::Unknown);
     assert_eq!((outcome(&cluster), retained(&cluster)), (None, vec![]));

@@ -67,7 +67,10 @@ fn is_destroyed(cluster: &Cluster, volume: InstanceId) -> bool {
 
 pub(crate) fn assert_conflict(result: Result<Applied, Rejected>, text: &str) {
     let error = result.unwrap_err();
-    assert!(matches!(&error, Rejected::VolumeConflict(why) if why.contains(text)), "{error}");
+    assert!(
+        matches!(&error, Rejected::VolumeConflict(_) | Rejected::InProgress(_)) && error.to_string().contains(text),
+        "{error}"
+    );
 }
 
 /// Every way in which the newest instance of `/db` is replaced.

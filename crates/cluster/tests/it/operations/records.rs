@@ -1,0 +1,86 @@
+//! The records themselves: cancelling, history, scopes, upgrades and cluster restores.
+
+use super::*;
+use crate::support::app;
+use cluster::operation::OPERATIONS_KEPT;
+use cluster::state::format_version::OPERATIONS;
+use cluster::{CordonOptions, Member};
+
+fn drain(cluster: &mut Cluster) {
+    let (node, options) = (volume(cluster).1, Some(CordonOptions { drains: true, ..CordonOptions::default() }));
+    cluster.submit(Command::Cordon { node, options }).unwrap();
+}
+
+#[test]
+fn cancelling_ends_the_work_of_each_kind() {
+    let starts: [fn(&mut Cluster); 5] = [
+        |cluster| drop(cluster.put(app(WEB, 1)).unwrap()),
+        |cluster| drop(import(cluster).unwrap()),
+        |cluster| assert!(back_up(cluster).is_ok()),
+        start_move,
+        drain,
+    ];
+    for start in starts {
+        let mut cluster = running(vec![owner(DB)]);
+        start(&mut cluster);
+        let Operation { id, kind, .. } = **cluster.state.active_operations().next().unwrap();
+        submit(&mut cluster, OperationChange::Cancel(id)).unwrap();
+        assert_eq!((outcome(&cluster, kind), active(&cluster)), ("cancelled", String::new()));
+        assert_eq!(
+            submit(&mut cluster, OperationChange::Cancel(id)),
+            Err(Rejected::NotCancellable { kind, has_ended: true })
+        );
+    }
+}
+
+#[test]
+fn history_is_bounded_by_kind_and_keeps_a_void_backup_until_it_is_discarded() {
+    let mut cluster = running(vec![owner(DB)]);
+    let void = back_up(&mut cluster).unwrap();
+    submit(&mut cluster, OperationChange::Cancel(void)).unwrap();
+    for _ in 0..OPERATIONS_KEPT + 5 {
+        let snapshot = back_up(&mut cluster).unwrap();
+        complete(&mut cluster, snapshot);
+    }
+    assert_eq!(cluster.state.operations().count(), OPERATIONS_KEPT + 2);
+    submit(&mut cluster, OperationChange::Discarded(void)).unwrap();
+    assert!(cluster.state.operation(void).is_none());
+    assert_eq!(outcome(&cluster, OperationKind::Deploy), "succeeded");
+}
+
+#[test]
+fn scope_hides_the_apps_of_others() {
+    let mut cluster = running(vec![owner(DB), app("/web/site", 1)]);
+    back_up(&mut cluster).unwrap();
+    let seen = cluster.state.within(&PathId::parse("/web").unwrap());
+    let seen = format!("{:?}", seen.operations().collect::<Vec<_>>());
+    assert!(seen.contains("/web/site") && !seen.contains("shop"), "{seen}");
+}
+
+#[test]
+fn changes_in_flight_get_their_records_with_the_format_version() {
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.submit(Command::RaiseFormatVersion { format_version: OPERATIONS.since() - 1 }).unwrap();
+    deploy(&mut cluster, vec![owner(DB)]);
+    drain(&mut cluster);
+    import(&mut cluster).unwrap();
+    cluster.put(app(WEB, 1)).unwrap();
+    assert!(matches!(import(&mut cluster), Err(Rejected::InProgress(_))));
+    assert_eq!(cluster.state.operations().count(), 0);
+    cluster.submit(Command::RaiseFormatVersion { format_version: OPERATIONS.since() }).unwrap();
+    assert_eq!(active(&cluster), "deploy, import, drain");
+    cluster.settle();
+    assert_eq!(active(&cluster), "");
+}
+
+#[test]
+fn restored_cluster_neither_discards_a_backup_nor_starts_a_queued_import() {
+    let mut cluster = running(vec![owner(DB)]);
+    back_up(&mut cluster).unwrap();
+    import(&mut cluster).unwrap();
+    let cluster = Cluster::with_new_leader(
+        cluster.state.restored(1_000_000, Member { link: String::new(), http: String::new() }),
+    );
+    assert_eq!((active(&cluster), cluster.state.void_backups().count()), (String::new(), 0));
+    assert_eq!(cluster.app(DB).import, None);
+}
