@@ -168,6 +168,10 @@ async fn names(noun: ObjectKind) -> Result<Vec<String>> {
             let (apps, pods, groups) = tokio::try_join!(apps, pods, groups)?;
             [apps, pods, groups].concat()
         }
+        ObjectKind::Operation => {
+            let (list, _) = session.request::<v3::OperationList>(Request::get("/v3/operations")).await?;
+            list.operations.into_iter().map(|operation| operation.id).collect()
+        }
         ObjectKind::Deployment => {
             let (list, _) = session.request::<v3::DeploymentList>(Request::get("/v3/deployments")).await?;
             // Active and recent deployments.

@@ -12,6 +12,7 @@ mod fake;
 mod hosts;
 mod login;
 mod no_effect;
+mod operations;
 mod output;
 mod right_sizing;
 mod runbook;

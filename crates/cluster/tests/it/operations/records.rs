@@ -79,7 +79,7 @@ fn restored_cluster_neither_discards_a_backup_nor_starts_a_queued_import() {
     back_up(&mut cluster).unwrap();
     import(&mut cluster).unwrap();
     let cluster = Cluster::with_new_leader(
-        cluster.state.restored(1_000_000, Member { link: String::new(), http: String::new() }),
+        cluster.state.restored(1_000_000, Member { link: String::new(), http: String::new(), disk: 0 }),
     );
     assert_eq!((active(&cluster), cluster.state.void_backups().count()), (String::new(), 0));
     assert_eq!(cluster.app(DB).import, None);

@@ -1,6 +1,7 @@
 //! `data snapshot`, `data list` and `data rm` report storage errors as errors.
 
 use crate::fake::FakeServer;
+use crate::operations::operation;
 use serde_json::{Value, json};
 
 const TAKEN: &str = "2026-12-24T13:05:00.000Z";
@@ -29,12 +30,12 @@ async fn a_store_that_cannot_be_listed_is_an_error() {
 
 #[tokio::test]
 async fn a_failed_snapshot_is_reported_without_listing_the_store() {
-    let mut failed = snapshot(TAKEN, "failed");
-    failed["reason"] = json!("the store has stalled");
+    let mut started = snapshot(TAKEN, "making");
+    started["operation"] = json!("7");
     let fake = FakeServer::new()
-        .on("POST /v3/data", 202, snapshot(TAKEN, "making"))
-        .on("GET /v3/data?name=/db&pending=true", 200, json!({ "snapshots": [snapshot(TAKEN, "making")] }))
-        .on("GET /v3/data?name=/db&pending=true", 200, json!({ "snapshots": [failed] }));
+        .on("POST /v3/data", 202, started)
+        .on("GET /v3/operations/7", 200, operation("running", "running on node n1"))
+        .on("GET /v3/operations/7", 200, operation("failed", "the store has stalled"));
     let output = fake.run("data snapshot db").await;
     assert!(output.contains("the store has stalled") && output.ends_with("-- exit 3\n"), "{output}");
 }
