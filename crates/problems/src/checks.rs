@@ -1,9 +1,25 @@
 //! The checks. They run every few seconds on the leader, so they visit the instances only of apps that have a problem.
 
+mod apps;
+mod availability;
+mod backups;
+mod budgets;
+mod capacity;
+mod certificates;
+mod deployments;
+mod isolation;
 mod nodes;
 mod notifications;
 mod operations;
 mod outcomes;
+mod recovery;
+mod replicas;
+mod routes;
+mod servers;
+mod store_writes;
+mod volumes;
+
+pub use store_writes::needs_store_test;
 
 use crate::findings::Findings;
 use crate::observations::Observations;
@@ -21,6 +37,18 @@ struct Input<'a> {
 /// Returns the conditions that hold at `now`.
 pub fn problems(state: &State, observations: &Observations, now: ClusterTime) -> Findings {
     let (input, mut found) = (Input { state, seen: observations, now }, Findings::default());
+    apps::check(input, &mut found);
+    backups::check(input, &mut found);
+    budgets::check(input, &mut found);
+    capacity::check(input, &mut found);
+    certificates::check(input, &mut found);
+    deployments::check(input, &mut found);
+    isolation::check(input, &mut found);
+    recovery::check(input, &mut found);
+    routes::check(input, &mut found);
+    servers::check(input, &mut found);
+    volumes::check(input, &mut found);
+    store_writes::check(input, &mut found);
     nodes::check(input, &mut found);
     // A check that attributes other checks' problems to its own must run after them.
     operations::check(input, &mut found);
@@ -33,4 +61,9 @@ pub fn problems(state: &State, observations: &Observations, now: ClusterTime) ->
 /// Formats `1 node` or `3 nodes`.
 fn count(n: usize, noun: &str) -> String {
     format!("{n} {noun}{}", if n == 1 { "" } else { "s" })
+}
+
+/// Appends a reason after a colon, if there is one.
+fn with_reason(what: &str, reason: Option<&str>) -> String {
+    reason.map_or_else(|| what.to_owned(), |reason| format!("{what}: {reason}"))
 }

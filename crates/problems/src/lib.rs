@@ -15,8 +15,10 @@ mod tracker;
 
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
+#[cfg(test)]
+mod tests;
 
-pub use checks::problems;
+pub use checks::{needs_store_test, problems};
 pub use findings::Findings;
 pub use fix::{Action, Fix};
 pub use list::{List, render_mute};

@@ -33,13 +33,11 @@ pub struct Observations {
     pub servers: Option<Observed<Vec<v3::Member>>>,
     pub continuous_backups: Option<Observed<Vec<v3::ContinuousBackup>>>,
     /// Each tested node's report on its snapshot stores, or why it sent none.
-    pub stores: Option<Observed<StoreReports>>,
+    pub stores: BTreeMap<NodeId, Observed<Result<StoreReport, String>>>,
     /// The apps that lacked their data, and the search for their backups.
     pub backup_search: Option<Observed<(Vec<PathId>, BackupSearch)>>,
     pub budgets: Option<Observed<Vec<BudgetReport>>>,
 }
-
-type StoreReports = BTreeMap<NodeId, Result<StoreReport, String>>;
 
 impl<T> Observed<T> {
     pub fn new(at: ClusterTime, value: T) -> Self {

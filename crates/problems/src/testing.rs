@@ -1,10 +1,14 @@
 //! A scenario for each kind of problem, behind the `testing` feature.
 
+mod apps;
+mod data;
 mod nodes;
 mod notifications;
 mod operations;
 mod outcomes;
+mod routes;
 mod scenario;
+mod servers;
 
 pub use scenario::Scenario;
 
@@ -19,7 +23,7 @@ type Recipe = (Kind, fn(&mut Scenario));
 /// Panics if the kind has no scenario.
 pub fn scenario(kind: Kind) -> Scenario {
     let mut recipes: Vec<Recipe> = Vec::new();
-    recipes.extend(nodes::RECIPES);
+    recipes.extend([apps::RECIPES, data::RECIPES, nodes::RECIPES, routes::RECIPES, servers::RECIPES].concat());
     // Each module of checks has its recipes in a module of the same name.
     recipes.extend(operations::RECIPES);
     recipes.extend(outcomes::RECIPES);

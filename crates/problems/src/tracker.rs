@@ -107,8 +107,11 @@ impl Tracker {
         for (key @ (kind, subject), reason) in &found.unknown {
             let since = *self.unknown_since.entry(key.clone()).or_insert(now);
             let was_never_known = Some(since) == self.started;
-            // The loss of a node is listed, and implies that nothing on it is checked.
-            let is_implied = [Kind::NodeLost, Kind::NodeSilent].iter().any(|loss| found.has(*loss, subject.clone()));
+            // The loss of a node, server or gateway is listed, and implies that nothing on it is checked.
+            let is_implied = [Kind::NodeLost, Kind::NodeSilent, Kind::ServerUnreachable]
+                .iter()
+                .any(|loss| found.has(*loss, subject.clone()))
+                || (kind.declaration().check == "routes" && found.has(Kind::GatewayDown, subject.clone()));
             if !is_implied && (was_never_known || now.since_ms(since) >= UNKNOWN_HOLD_MS) {
                 grouped.entry((kind.declaration().check, subject, reason)).or_default().push(kind.code().to_owned());
             }

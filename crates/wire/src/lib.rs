@@ -10,8 +10,10 @@
 //! | [`problem_kinds`] | The kinds of problem that a cluster can have, with their runbooks |
 //! | [`definition`], [`diff`] | Offline validation and comparison of definitions |
 //! | [`time`], [`shell`], [`user`] | Timestamps and durations, shell command lines and user names |
+//! | [`build`] | The versions of binaries, and their comparison |
 //! | [`work`] | Work counters for complexity tests |
 
+pub mod build;
 pub mod codes;
 pub mod definition;
 pub mod diff;

@@ -103,7 +103,7 @@ kinds! {
     StoreReadOnly("store-read-only", Warning, "hosts", "store-read-only");
 
     /// A node has orphaned containers.
-    Orphans("orphans", Notice, "orphans", "orphans");
+    Orphans("orphaned-containers", Notice, "orphans", "orphaned-containers");
 
     /// Over 90% of the CPU or memory is reserved.
     CapacityLow("capacity-low", Notice, "capacity", "EkidenLittleRoom");

@@ -14,6 +14,8 @@ pub(super) fn check(input: Input<'_>, found: &mut Findings) {
     for node in state.nodes() {
         if node.is_lost() {
             found.add(lost(input, node));
+            let reported = [Kind::DockerUnavailable, Kind::DiskPressure, Kind::ConsulUnavailable, Kind::NodeDegraded];
+            found.not_checked(&reported, node.id(), "the node is lost");
         } else {
             conditions(node, found);
             host(node, found);

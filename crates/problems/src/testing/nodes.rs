@@ -2,7 +2,7 @@
 
 use super::{Recipe, Scenario};
 use crate::Kind;
-use cluster::{Command, NodeCondition, NodeId};
+use cluster::{Command, InstanceId, NodeCondition, NodeId, UnassignedContainer};
 use control::OpenBreaker;
 
 pub(super) const RECIPES: &[Recipe] = &[
@@ -17,6 +17,14 @@ pub(super) const RECIPES: &[Recipe] = &[
     (Kind::NodeClockWrong, |cluster| degrade(cluster, [None, None, Some("its clock is 9 s ahead")])),
     (Kind::DockerSnap, |cluster| cluster.register(1, &[("docker-package", "snap")])),
     (Kind::StoreReadOnly, |cluster| cluster.register(1, &[("snapshot-store", "read-only")])),
+    (Kind::Orphans, |cluster| {
+        let instance = InstanceId::derive(cluster.state.cluster(), 1, 7);
+        let (app, node) = ("/gone".to_owned(), "n1".to_owned());
+        let orphan = UnassignedContainer { instance, app, node, agent: Some(1), running: true, footprint: None };
+        cluster.submit(Command::ReportUnassigned { node: NodeId::new("n1"), unassigned: vec![orphan] });
+    }),
+    (Kind::CapacityLow, |cluster| fill(cluster, 7600)),
+    (Kind::NoSpareCapacity, |cluster| fill(cluster, 5000)),
 ];
 
 fn open_breaker(cluster: &mut Scenario) {
@@ -27,4 +35,10 @@ fn open_breaker(cluster: &mut Scenario) {
 fn degrade(cluster: &mut Scenario, reasons: [Option<&str>; 3]) {
     let [reason, consul_error, clock] = reasons.map(|reason| reason.map(str::to_owned));
     cluster.submit(Command::Degrade { node: NodeId::new("n1"), reason, consul_error, clock });
+}
+
+fn fill(cluster: &mut Scenario, mib_per_node: u64) {
+    let mut spec = Scenario::spec("/shop/large", 3);
+    spec.run.resources.memory_bytes = mib_per_node << 20;
+    cluster.run(spec, &[]);
 }

@@ -87,6 +87,30 @@ impl Scenario {
         self.submit(Command::PutApps { apps: vec![(spec, cluster::Expect::Any)], force: true });
     }
 
+    /// Deploys an app with these labels, and lets it start.
+    pub fn run(&mut self, mut spec: AppSpec, labels: &[(&str, &str)]) {
+        spec.policy.add_labels(labels.iter().copied());
+        self.put(spec);
+        self.settle();
+    }
+
+    /// Starts a deployment that changes an app's image.
+    pub fn update(&mut self, app: &str) -> model::DeploymentId {
+        let mut spec = self.app(app).current.spec.clone();
+        spec.run.image.push('1');
+        self.put(spec);
+        self.app(app).deployment.expect("the deployment is active")
+    }
+
+    /// Makes an app's newest instance exit with code 1.
+    pub fn crash(&mut self, app: &str) {
+        let (kind, message) = (model::TerminationKind::Failed, "exit code 1".to_owned());
+        self.report(
+            self.instance(app).0,
+            ObservedState::Ended(model::Termination { kind, exit_code: Some(1), message }),
+        );
+    }
+
     /// Registers node `nNUMBER` with that agent ID, the address `10.0.0.NUMBER`, 4 cores and 8 GiB.
     pub fn register(&mut self, number: u64, versions: &[(&str, &str)]) {
         let node = NodeDescription {
