@@ -27,6 +27,7 @@ use background::cluster_backups::Backups;
 use background::cost::CostMeter;
 use background::data_backups::DataBackups;
 use background::notifications::{Origin, Sender};
+use background::problem_list::ProblemTask;
 use background::replication::Monitors;
 use background::volume_moves::MoveActivities;
 use background::volume_usage::VolumeUsages;
@@ -144,6 +145,8 @@ pub struct Api {
     pub(crate) backups: Option<Backups>,
     /// Computes costs for the whole cluster, whatever the scope.
     pub(crate) costs: CostMeter,
+    /// Computes the problems of the whole cluster, whatever the scope.
+    pub(crate) problems: ProblemTask,
     /// The scheduled backups of apps' data, while this server is the leader.
     pub(crate) data_backups: DataBackups,
     pub(crate) moves: MoveActivities,
@@ -180,6 +183,7 @@ impl Api {
             archive: config.archive.clone().map(Archive::new),
             audit: config.archive.clone().map(Audit::new),
             backups: config.tasks.cluster_backups.clone(),
+            problems: ProblemTask::new(Arc::clone(&unscoped), config.tasks.clone()),
             costs: CostMeter::new(unscoped, config.tasks.measurements.clone()),
             data_backups: config.tasks.data_backups.clone(),
             moves: config.tasks.moves.clone(),

@@ -18,6 +18,7 @@
 //! | `certificates` | The certificates of apps' routes |
 //! | `secrets` | Secrets and run policies |
 //! | `observability` | Events, logs, resource usage and exec |
+//! | `problem_list` | Problems, their mutes and their runbooks |
 //! | `cost` | Costs and budgets |
 //! | `auth` | Tokens, sessions and the audit log; also authorizes every request |
 //!
@@ -47,6 +48,7 @@ mod nodes;
 mod observability;
 mod operations;
 mod preview_jobs;
+mod problem_list;
 pub mod route;
 mod route_auth;
 pub mod router;

@@ -19,6 +19,7 @@ mod moves;
 mod notifications;
 pub(crate) mod observability;
 mod operations;
+mod problem_list;
 mod raml;
 mod rebalance;
 mod reference;

@@ -2,11 +2,13 @@
 
 use cluster::backups::progress;
 use cluster::recovery::BackupSearch;
-use cluster::{DataSnapshot, NodeId, PathId, State};
+use cluster::{DataSnapshot, NodeDescription, NodeId, PathId, State};
 use control::{ControlPlane, Freshness};
 use futures::stream::BoxStream;
 use futures::{StreamExt, stream};
-use model::protocol::{DataQuery, DataResponse, DataState, InstanceUsage, StatsQuery, StatsResponse, Usage};
+use model::protocol::{
+    DataQuery, DataResponse, DataState, InstanceUsage, StatsQuery, StatsResponse, StoreReport, Usage,
+};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -150,6 +152,25 @@ impl From<Vec<DataResponse>> for StoreListing {
             }
         }
         listing
+    }
+}
+
+/// Has a node run a [`DataQuery::CheckStores`].
+///
+/// # Errors
+///
+/// Returns why the agent sent no report.
+pub async fn check_stores(
+    agents: &impl Agents,
+    node: &NodeDescription,
+    query: DataQuery,
+) -> Result<StoreReport, String> {
+    if !node.follows_defaults() {
+        return Err("its agent is too old to apply the cluster settings".to_owned());
+    }
+    match query_store_responses(agents, &node.id, query).await?.pop() {
+        Some(DataResponse::Stores(report)) => Ok(*report),
+        _ => Err("its agent sent no report".to_owned()),
     }
 }
 

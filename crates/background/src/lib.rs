@@ -44,6 +44,7 @@ pub mod runner;
 pub mod stale_registrations;
 pub mod volume_moves;
 pub mod volume_usage;
+pub mod wal_archives;
 
 pub use error::Error;
 
@@ -90,6 +91,7 @@ pub struct Config {
     pub history_dir: Option<PathBuf>,
     pub grafana: Option<Grafana>,
     pub origin: Origin,
+    pub servers: Option<problem_list::ServerQuery>,
     pub consul: Option<consul_agent::Client>,
 }
 
@@ -107,7 +109,11 @@ pub fn start(control: impl ControlPlane, config: Config, results: &TaskResults) 
     runner.spawn(VolumeMoveTask::new(handle(), results.moves.clone()));
     runner.spawn(VolumeUsageTask::new(handle(), results.volume_usages.clone()));
     runner.spawn(ReplicationTask::new(handle(), results.monitors.clone()));
-    runner.spawn(ProblemTask::new(handle(), results.clone()));
+    let problems = ProblemTask::new(handle(), results.clone());
+    for probe in problems.probes(config.servers) {
+        runner.spawn(probe);
+    }
+    runner.spawn(problems);
     runner.spawn(NodeLossTask::new(handle()));
     runner.spawn(ImageCopyTask::new(handle()));
     runner.spawn(ImageSweepTask::new(handle()));

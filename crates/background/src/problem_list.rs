@@ -1,11 +1,16 @@
 //! Keeps the leader's list of problems: the I/O shell around the [`problems`] crate.
 
+mod probes;
+
+pub use probes::{ProbeTask, ServerQuery};
+
 use crate::notifications::Target;
 use crate::runner::{RunsOn, Task};
 use crate::{Error, TaskResults};
 use cluster::{ClusterTime, PathId, State};
 use control::{ControlPlane, Freshness, SubmitError};
 use problems::{List, Observations, Tracker};
+use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -30,6 +35,8 @@ struct Term {
     tracker: Tracker,
     /// The observations that take a request to another process.
     probed: Observations,
+    /// The cluster settings at the last test of the stores.
+    tested_settings: Arc<cluster::NodeDefaults>,
     latest: Option<Computed>,
 }
 
@@ -115,8 +122,7 @@ impl ProblemTask {
             let found = problems::problems(state, &self.observe(state, probed), now);
             shared.in_term(term)?.tracker.update(state, &found, now)
         });
-        let reuse_s = ((state.n_apps() + state.n_nodes()) / OBJECTS_PER_SECOND).min(REUSE_S_MAX);
-        let reusable_until = now.plus_ms(reuse_s as u64 * 1000);
+        let reusable_until = now.plus_ms(reuse_ms(state));
         shared.in_term(term)?.latest = Some(Computed { list: Arc::clone(&list), index: state.index(), reusable_until });
         Some(list)
     }
@@ -146,4 +152,14 @@ impl Task for ProblemTask {
             tracing::debug!(%error, "cannot check for problems");
         }
     }
+}
+
+impl fmt::Debug for ProblemTask {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ProblemTask").finish_non_exhaustive()
+    }
+}
+
+fn reuse_ms(state: &State) -> u64 {
+    ((state.n_apps() + state.n_nodes()) / OBJECTS_PER_SECOND).min(REUSE_S_MAX) as u64 * 1000
 }

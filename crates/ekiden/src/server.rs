@@ -196,8 +196,10 @@ impl Server {
             tokio::spawn(member_shutdown.clone().run_until_cancelled_owned(offer));
         }
         let tasks = background::Config { history_dir: config.archive.clone(), origin: config.origin(), ..tasks };
-        let tasks = background::start(control.clone(), tasks, &config.tasks);
+        let results = config.tasks.clone();
         let service = api::Api::new(control.clone(), config, metrics.clone(), shutdown.clone());
+        let tasks = background::Config { servers: Some(service.server_query()), ..tasks };
+        let tasks = background::start(control.clone(), tasks, &results);
         let token_tasks = [
             tokio::spawn(service.clone().make_first_token()),
             tokio::spawn(crate::admin_token::serve(service.clone(), data_dir)),

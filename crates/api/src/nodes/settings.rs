@@ -7,11 +7,11 @@ use crate::transport::error::Error;
 use crate::transport::request::Request;
 use crate::transport::response::ok;
 use axum::response::Response;
-use background::agents::{QUERY_CONCURRENCY, query_store_responses};
+use background::agents::{QUERY_CONCURRENCY, check_stores};
 use cluster::{Command, State};
 use futures::{StreamExt as _, stream};
 use model::gateway::AuthMethod;
-use model::protocol::{DataQuery, DataResponse, DeliveredStore, StoreReport};
+use model::protocol::{DataQuery, DeliveredStore, StoreReport};
 use model::{
     DefaultsChange, NodeDefaults, NodeDescription, Plaintext, PreviewAuthChange, SnapshotKeySetting, StoreChange,
     StoreLocation, StoreSetting, snapshot_key_id,
@@ -103,14 +103,7 @@ async fn check_nodes(api: &Api, state: &State, candidate: Option<&DeliveredStore
 }
 
 async fn check_node(api: &Api, node: NodeDescription, query: DataQuery) -> Checked {
-    if !node.follows_defaults() {
-        return Checked { node, report: Err("its agent is too old to apply the cluster settings".to_owned()) };
-    }
-    let report = match query_store_responses(&api.control, &node.id, query).await.map(|mut all| all.pop()) {
-        Ok(Some(DataResponse::Stores(report))) => Ok(*report),
-        Ok(_) => Err("its agent sent no report".to_owned()),
-        Err(reason) => Err(reason),
-    };
+    let report = check_stores(&api.control, &node, query).await;
     Checked { node, report }
 }
 

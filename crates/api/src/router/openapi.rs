@@ -30,6 +30,7 @@ fn path_parameter(name: &str) -> (&'static str, &'static str) {
         "node" => ("A node name.", "n1"),
         "channel" => ("The name of a notification channel.", "slack"),
         "code" => ("An error code.", "E0142"),
+        "problem" => ("The code of a problem.", "node-lost"),
         "owner" => ("The token's name.", "ci"),
         "member" => ("A server ID.", "2"),
         "operation" => ("An operation ID.", "00e1de40-e1de-8000-8000-000010000000"),

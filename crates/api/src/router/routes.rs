@@ -35,6 +35,7 @@ pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         certificates::routes::ROUTES,
         secrets::routes::ROUTES,
         observability::routes::ROUTES,
+        crate::problem_list::routes::ROUTES,
         crate::cost::routes::ROUTES,
         auth::routes::ROUTES,
     ]

@@ -84,7 +84,7 @@ impl Api {
                 let peer = parts.extensions.get::<Peer>().copied();
                 let (name, address) = client(peer, &parts.headers);
                 let head = Head {
-                    action: route.action,
+                    action: for_peer(route.action, peer, &parts.headers),
                     params,
                     method: parts.method,
                     uri: parts.uri,
@@ -427,6 +427,15 @@ fn login_user(response: &Result<Response, Error>) -> Option<&str> {
     }
 }
 
+/// Lets another server, which its certificate has authenticated, read this one's status without a token. That does not
+/// extend to the requests that it forwards.
+fn for_peer(action: Action, peer: Option<Peer>, headers: &HeaderMap) -> Action {
+    let is_status_query = action.endpoint == Endpoint::MemberList
+        && peer.is_some_and(|peer| matches!(peer.transport, ClientTransport::Member(_)))
+        && !headers.contains_key(FORWARDED_FOR);
+    if is_status_query { Action { access: crate::route::Access::Public, ..action } } else { action }
+}
+
 /// Returns a description of the client and its address. `X-Forwarded-For` is trusted only from other servers.
 fn client(peer: Option<Peer>, headers: &HeaderMap) -> (String, Option<IpAddr>) {
     let Some(Peer { address, transport }) = peer else { return ("unknown".to_owned(), None) };
@@ -468,6 +477,7 @@ fn is_local(endpoint: Endpoint) -> bool {
                 | Endpoint::Metrics
                 | Endpoint::MetricsText
                 | Endpoint::OpenApi
+                | Endpoint::ProblemRunbook
                 | Endpoint::Ping
                 | Endpoint::Ready
                 | Endpoint::Root

@@ -82,6 +82,11 @@ async fn gather_metrics(api: &Api) -> Vec<MetricFamily> {
     {
         families.extend(gauges.iter().flat_map(prometheus::core::Collector::collect));
     }
+    if let Ok(list) = api.problems.list(Freshness::Local).await
+        && let Ok(gauge) = metrics::problem_list::gauge(&list.within(&api.control.scope()))
+    {
+        families.extend(prometheus::core::Collector::collect(&gauge));
+    }
     families
 }
 

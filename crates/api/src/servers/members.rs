@@ -3,23 +3,47 @@
 
 use crate::context::Api;
 use crate::transport::error::{Error, Missing};
+use crate::transport::proxy;
 use crate::transport::request::Request;
 use crate::transport::response::ok;
 use axum::response::{IntoResponse as _, Response};
 use background::cluster_backups::Backups;
+use background::problem_list::ServerQuery;
 use cluster::Command;
 use control::Freshness;
 use futures::future::join_all;
 use http::{HeaderMap, StatusCode};
+use std::sync::Arc;
 use wire::{time, v3};
 
 /// `GET /v3/members?own=`
 pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
-    let mut members = vec![local_status(api).await];
-    if !request.query.flag("own", false)? {
-        let others = api.control.others();
-        members.extend(join_all(others.iter().map(|it| peer_status(api, it, &request.headers))).await);
+    let others = if request.query.flag("own", false)? { Vec::new() } else { api.control.others() };
+    ok(&statuses(api, &others, &request.headers).await)
+}
+
+impl Api {
+    /// Returns the query with which the leader watches the servers. They accept it from each other without a token.
+    pub fn server_query(&self) -> ServerQuery {
+        let api = Arc::new(self.clone());
+        Arc::new(move || {
+            let api = Arc::clone(&api);
+            Box::pin(async move {
+                let mut members = statuses(&api, &api.control.others(), &HeaderMap::new()).await.members;
+                // Servers up to 0.4.0 require a token, but their rejection shows that they run.
+                let rejection = proxy::describe_status(StatusCode::UNAUTHORIZED);
+                for member in members.iter_mut().filter(|member| member.reason.as_ref() == Some(&rejection)) {
+                    (member.status, member.reason) = ("following".to_owned(), Some("it needs an upgrade".to_owned()));
+                }
+                members
+            })
+        })
     }
+}
+
+async fn statuses(api: &Api, others: &[String], caller: &HeaderMap) -> v3::MemberList {
+    let mut members = vec![local_status(api).await];
+    members.extend(join_all(others.iter().map(|address| peer_status(api, address, caller))).await);
     let mut format_version = None;
     // Look up the IDs of unreachable servers too: they are usually the ones to remove.
     if let Ok(state) = api.control.view(Freshness::Local).await {
@@ -35,7 +59,7 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
     }
     members.sort_by(|a, b| a.address.cmp(&b.address));
     set_lag(&mut members);
-    ok(&v3::MemberList { members, format_version })
+    v3::MemberList { members, format_version }
 }
 
 /// `DELETE /v3/members/{member}`: removes a server permanently.

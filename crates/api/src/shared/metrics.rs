@@ -4,6 +4,7 @@ pub(crate) mod autoscale;
 pub(crate) mod backups;
 mod certificates;
 pub(crate) mod cost;
+pub(crate) mod problem_list;
 pub(crate) mod replicas;
 #[cfg(feature = "testing")]
 pub mod samples;
@@ -281,8 +282,9 @@ pub(crate) fn render(families: &[MetricFamily]) -> String {
 /// of this format retain every name.
 pub(crate) fn to_json(families: &[MetricFamily]) -> v2::Metrics {
     let mut metrics = v2::Metrics { version: "5.0.0".to_owned(), ..v2::Metrics::default() };
-    let is_of_apps =
-        |it: &MetricFamily| it.get_metric().iter().any(|it| it.get_label().iter().any(|it| it.name() == "app"));
+    let is_of_apps = |it: &MetricFamily| {
+        it.get_metric().iter().any(|it| it.get_label().iter().any(|label| matches!(label.name(), "app" | "subject")))
+    };
     for family in families.iter().filter(|it| !is_of_apps(it)) {
         for metric in family.get_metric() {
             let name = dotted(family.name(), metric.get_label().iter().map(LabelPair::value));

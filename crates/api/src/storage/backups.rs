@@ -13,7 +13,7 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
     let path = request.query.first("app").map_or_else(|| Ok(PathId::root()), PathId::parse);
     let path = path.map_err(|error| Error::Argument(format!("parameter 'app' is invalid: {error}")))?;
     let state = api.state().await?;
-    let continuous = super::recovery_windows::continuous_backups(api, &state, &path).await;
+    let continuous = background::wal_archives::continuous_backups(&api.control, &state, &path).await;
     let reports = api.data_backups.reports(&state, &path, api.control.now());
     let unscheduled = backups::unscheduled_apps(&state).filter(|app| path.covers(app.id.as_str()));
     let not_yet = reports.iter().filter(|(_, report)| report.is_unprotected).map(|(app, _)| *app);

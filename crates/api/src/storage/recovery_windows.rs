@@ -2,46 +2,28 @@
 
 use crate::context::Api;
 use crate::transport::error::Error;
-use background::agents::query_store_responses;
-use cluster::{
-    App, AppId, AppSpec, ArchiverStatus, DataSnapshot, ImportSource, NodeId, PathId, RecoveryWindow, SnapshotName,
-    SnapshotOrigin, State, Timestamp, recovery, select_window,
-};
-use futures::{StreamExt as _, stream};
-use model::protocol::{DataQuery, DataResponse};
+use background::wal_archives::{WindowsByNode, archiving_nodes, list_windows, query_each};
+use cluster::{AppSpec, ImportSource, NodeId, PathId, RecoveryWindow, SnapshotName, State, Timestamp, select_window};
+use model::protocol::DataQuery;
 use std::collections::BTreeMap;
 use wire::v3;
 
-/// Number of agents queried concurrently.
-const CONCURRENT_QUERIES: usize = 16;
-
 /// The windows in each node's store, or why they could not be listed.
-pub(super) struct Windows(BTreeMap<NodeId, Result<Vec<RecoveryWindow>, String>>);
+pub(super) struct Windows(WindowsByNode);
 
 impl Windows {
     /// Lists at least the windows of these names, or else all.
     pub(super) async fn list_named(api: &Api, names: Option<Vec<PathId>>) -> Self {
-        let request = match names {
-            Some(names) if names.is_empty() => return Self(BTreeMap::new()),
-            Some(names) => DataQuery::ListNamedWindows(names),
-            None => DataQuery::ListWindows,
-        };
-        let responses = query(api, api.control.answering(), &request).await.into_iter();
-        Self(responses.map(|(node, all)| (node, all.and_then(windows_in))).collect())
+        Self(list_windows(&api.control, api.control.answering(), names).await)
     }
 
     /// Lists the windows after these apps have archived their latest commits.
     pub(super) async fn list_flushed(api: &Api, apps: &[PathId]) -> Result<Self, Error> {
         let state = api.state().await?;
         for app in apps {
-            query(api, archiving_nodes(&state, &app.as_app()), &DataQuery::FlushWal(app.clone())).await;
+            query_each(&api.control, archiving_nodes(&state, &app.as_app()), &DataQuery::FlushWal(app.clone())).await;
         }
         Ok(Self::list_named(api, Some(apps.to_vec())).await)
-    }
-
-    /// Returns the nodes that could not list their windows, with the reasons.
-    pub(super) fn failures(&self) -> impl Iterator<Item = (&NodeId, &String)> {
-        self.0.iter().filter_map(|(node, listed)| Some((node, listed.as_ref().err()?)))
     }
 
     /// Returns whether a name has any window.
@@ -84,30 +66,6 @@ impl Windows {
         Ok(ImportSource { requested: SnapshotName { name: source, taken: Some(at) }, taken: at })
     }
 
-    /// Returns the last moment of each lost database as a snapshot of its volume, so that it is advised like one.
-    pub(super) fn last_moments(&self, state: &State) -> Vec<DataSnapshot> {
-        let last_moment = |app: &App| {
-            let volume = recovery::losses(state, app).first()?.data_id();
-            // A window that ended before an import has the data that the import replaced.
-            let imported = app.import.as_ref().filter(|import| import.loaded.contains(&volume));
-            let own = self.all().map(|(_, window)| window).filter(|window| window.app == app.id);
-            let last = own.filter(|window| window.cluster == state.cluster()).max_by_key(|window| window.until)?;
-            imported.is_none_or(|import| last.from > import.started).then(|| DataSnapshot {
-                name: last.source(),
-                taken: last.until,
-                app: app.id.clone(),
-                volumes: Vec::new(),
-                bytes: 0,
-                kept_bytes: 0,
-                origin: SnapshotOrigin { volume: Some(volume), is_moment: true, ..SnapshotOrigin::default() },
-                format: cluster::SnapshotFormat::default(),
-                verification: None,
-                verification_attempt: None,
-            })
-        };
-        state.apps().filter(|app| app.current.spec.is_postgres()).filter_map(|app| last_moment(app)).collect()
-    }
-
     /// Renders the windows, or those of one name, newest first.
     pub(super) fn render(&self, state: &State, name: Option<&PathId>) -> Vec<v3::RecoveryWindow> {
         let mut merged: BTreeMap<_, (&RecoveryWindow, Vec<String>)> = BTreeMap::new();
@@ -127,64 +85,11 @@ impl Windows {
     }
 }
 
-/// Returns the status of the continuous backups at or under `path`.
-pub(super) async fn continuous_backups(api: &Api, state: &State, path: &PathId) -> Vec<v3::ContinuousBackup> {
-    let apps = state.apps_in(path).chain(state.live_app(&path.as_app()));
-    let mut ids: Vec<AppId> = apps
-        .filter(|app| !app.removing && app.current.spec.has_continuous_backup())
-        .map(|app| app.id.clone())
-        .collect();
-    ids.dedup();
-    let mut nodes: Vec<NodeId> = ids.iter().flat_map(|id| archiving_nodes(state, id)).collect();
-    nodes.sort();
-    nodes.dedup();
-    let responses = query(api, nodes, &DataQuery::ListArchivers).await;
-    let report = |id: &AppId| {
-        let statuses =
-            responses.iter().flat_map(|(_, all)| all.iter().flatten()).filter_map(|response| match response {
-                DataResponse::Archiver(status) if status.app == *id => Some(status),
-                _ => None,
-            });
-        let statuses: Vec<&ArchiverStatus> = statuses.collect();
-        render::continuous_backup(id, &statuses, !archiving_nodes(state, id).is_empty())
-    };
-    ids.iter().map(report).collect()
-}
-
-/// Returns the windows in an agent's responses. Finding none is an error if a store could not be read.
-fn windows_in(responses: Vec<DataResponse>) -> Result<Vec<RecoveryWindow>, String> {
-    let (mut windows, mut incomplete) = (Vec::new(), None);
-    for response in responses {
-        match response {
-            DataResponse::Window(window) => windows.push(window),
-            DataResponse::Incomplete { reason } => incomplete = Some(reason),
-            _ => {}
-        }
-    }
-    incomplete.filter(|_| windows.is_empty()).map_or(Ok(windows), Err)
-}
-
-/// Returns the nodes on which an app with continuous backups runs.
-fn archiving_nodes(state: &State, id: &AppId) -> Vec<NodeId> {
-    let Some(app) = state.live_app(id).filter(|app| app.current.spec.has_continuous_backup()) else {
-        return Vec::new();
-    };
-    state.instances_of(app).filter(|instance| instance.is_running()).map(|instance| instance.node.clone()).collect()
-}
-
-async fn query(api: &Api, nodes: Vec<NodeId>, query: &DataQuery) -> Vec<(NodeId, Result<Vec<DataResponse>, String>)> {
-    let asked = stream::iter(nodes).map(async |node| {
-        let responses = query_store_responses(&api.control, &node, query.clone()).await;
-        (node, responses)
-    });
-    asked.buffered(CONCURRENT_QUERIES).collect().await
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use cluster::settings::Setting;
-    use cluster::{ArchiveId, ClusterId};
+    use cluster::{AppId, ArchiveId, ClusterId};
 
     #[test]
     fn accepts_only_a_time_that_the_node_of_the_volume_can_restore() {

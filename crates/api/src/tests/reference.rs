@@ -11,7 +11,7 @@ const BEGIN: &str = "<!-- BEGIN GENERATED: UPDATE_EXPECT=1 cargo test -p api --l
 const END: &str = "<!-- END GENERATED -->\n";
 
 /// The page's sections, each with the OpenAPI tags that it covers.
-const SECTIONS: [(&str, &[&str]); 15] = [
+const SECTIONS: [(&str, &[&str]); 16] = [
     ("Apps and instances", &["apps", "instances"]),
     (
         "Deployments",
@@ -23,6 +23,7 @@ const SECTIONS: [(&str, &[&str]); 15] = [
     ("Secrets and run policies", &["secrets", "policies"]),
     ("Volumes and data snapshots", &["volumes", "data", "imports", "moves", "backups", "verifications", "recovery"]),
     ("Replicated services", &["replicas", "switchovers"]),
+    ("Problems", &["problems"]),
     ("Logs", &["logs"]),
     ("Events and resource usage", &["events", "stream", "stats"]),
     ("Cost and sizing", &["cost", "recommendations", "consolidation"]),

@@ -170,11 +170,16 @@ impl Proxy {
             let status = response.status();
             let body = Limited::new(response.into_body(), QUERY_RESPONSE_BYTES_MAX).collect().await;
             let body = body.map_err(|it| it.to_string())?.to_bytes();
-            if status.is_success() { Ok(body) } else { Err(format!("it responded with {status}")) }
+            if status.is_success() { Ok(body) } else { Err(describe_status(status)) }
         };
         let response = tokio::time::timeout(QUERY_TIMEOUT, exchange).await;
         response.unwrap_or_else(|_| Err(format!("no response within {} s", QUERY_TIMEOUT.as_secs())))
     }
+}
+
+/// Returns the error of a query that a server has rejected.
+pub(crate) fn describe_status(status: http::StatusCode) -> String {
+    format!("it responded with {status}")
 }
 
 /// Relays an upgraded connection in both directions. When one side closes, the other gets the remaining data and a

@@ -30,6 +30,7 @@ pub fn state_gauges() -> prometheus::Result<String> {
     for gauge in super::autoscale::gauges(&state, |_| None)? {
         families.extend(sample(&gauge));
     }
+    families.extend(sample(&super::problem_list::gauge(&wire::v3::ProblemList::default())?));
     Ok(render(&families))
 }
 

@@ -64,6 +64,7 @@ fn request(world: &TestApi, route: &Route, group: &str) -> (String, Value) {
         ("{node}", "n1"),
         ("{owner}", "viewer%20of%20%2F"),
         ("{code}", "E0142"),
+        ("{problem}", "node-lost"),
     ] {
         path = path.replace(name, value);
     }
@@ -88,6 +89,7 @@ fn request(world: &TestApi, route: &Route, group: &str) -> (String, Value) {
         Endpoint::Apply | Endpoint::ApplyPlan => json!({ "directory": "d", "apps": [{ "id": id, "instances": 2 }] }),
         Endpoint::Rollback | Endpoint::RollbackPlan => json!({ "apps": [{ "id": id }] }),
         Endpoint::LockAdd => json!({ "path": id, "reason": "test" }),
+        Endpoint::ProblemMute => json!({ "code": "app-down", "subject": id, "reason": "test", "for": "1h" }),
         Endpoint::SecretSet => json!({ "value": "x" }),
         Endpoint::TasksDelete => json!({ "ids": [task] }),
         Endpoint::TokenAdd => json!({ "name": "new", "scope": format!("/{group}") }),

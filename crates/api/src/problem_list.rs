@@ -1,0 +1,4 @@
+//! The list of problems, their mutes and their runbooks.
+
+mod handlers;
+pub(crate) mod routes;
