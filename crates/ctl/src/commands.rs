@@ -21,7 +21,7 @@ use delivery::{env, perf, preview, release};
 use deploying::{
     apply, build, convert, deploy, deployment, drift, init, lock, locks, pin, plan, rollback, unlock, unpin, validate,
 };
-use inspect::{cost, cp, exec, explain, logs, open, port_forward, recommend, status, top};
+use inspect::{cost, cp, exec, explain, logs, open, port_forward, problem, recommend, status, top};
 use misc::{completions, debug, man, marathon, schema, topic, version};
 
 /// A client command and its arguments.
@@ -90,6 +90,9 @@ pub enum CliCommand {
     Server(server::ServerAdmin),
     /// Explain why something is waiting or failing
     Explain(explain::Explain),
+    /// List and mute problems
+    #[command(subcommand)]
+    Problem(problem::Problem),
     /// Show what is waiting to launch, and why
     #[command(visible_alias = "waiting")]
     Queue(queue::Queue),
@@ -243,6 +246,7 @@ pub(crate) async fn run(command: &CliCommand, program: &clap::Command, session: 
         CliCommand::Preview(it) => it.run(session).await,
         CliCommand::Env(it) => it.run(session).await,
         CliCommand::Explain(it) => it.run(session).await,
+        CliCommand::Problem(command) => command.run(session).await,
         CliCommand::Queue(it) => it.run(session).await,
         CliCommand::Logs(it) => it.run(session).await,
         CliCommand::Exec(it) => it.run(session).await,

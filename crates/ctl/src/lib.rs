@@ -10,7 +10,6 @@
 //! | `follow`, `progress` | Watching a deployment until it finishes |
 //! | `output`, `text`, `diff` | Output formats, tables and differences between definitions |
 //! | `changelog` | Version bumps and release notes |
-//! | `version` | The versions of this binary, of servers and of agents |
 //! | `platform` | What differs between Linux, macOS and Windows |
 //! | `complete` | Shell completion |
 //! | [`error`] | Errors and exit codes |
@@ -32,7 +31,6 @@ mod output;
 mod platform;
 mod progress;
 mod text;
-mod version;
 
 use clap::{Args as _, ValueEnum};
 use http_client::tls::Fingerprint;
@@ -46,7 +44,7 @@ pub use commands::admin::server::ServerAdmin;
 pub use complete::complete;
 pub use output::Output;
 pub use output::io::{Io, PollIntervals, Variables};
-pub use version::version_text;
+pub use wire::build::version_text;
 pub use wire::time::parse_duration;
 
 use client::session::Session;

@@ -10,6 +10,7 @@ pub(crate) mod logs;
 pub(crate) mod open;
 pub(crate) mod operation;
 pub(crate) mod port_forward;
+pub(crate) mod problem;
 pub(crate) mod recommend;
 pub(crate) mod runbook;
 pub(crate) mod status;

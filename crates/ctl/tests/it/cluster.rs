@@ -416,8 +416,6 @@ async fn no_failed_request_counts_as_a_passed_check() {
             ("GET /v2/leader", json!({ "leader": "10.0.0.1:8080" })),
             ("GET /v3/nodes", json!({ "nodes": [] })),
             ("GET /v3/apps", json!(wire::v3::AppSummaryList::default())),
-            ("GET /v3/deployments", json!({ "deployments": [] })),
-            ("GET /v2/queue", json!({ "queue": [] })),
         ];
         let fake = FakeServer::new().on(failing, 500, json!({ "message": "out of order" }));
         let working = responses.into_iter().filter(|(request, _)| *request != failing);
@@ -432,54 +430,6 @@ async fn no_failed_request_counts_as_a_passed_check() {
             assert!(seen.contains("out of order") && !seen.contains(all_is_well), "{request}: {seen}");
         }
     }
-}
-
-#[tokio::test]
-async fn doctor_reports_problems_and_fixes() {
-    let state = json!({
-        "id": 1, "version": "0.5.0", "time": "2026-11-21T05:24:52.000Z", "clockAheadMs": 0, "term": 3, "applied": 42,
-        "behind": 0, "dataDir": "/data", "diskFree": 20480, "diskSize": 40960, "diskFull": false,
-    });
-    let members = |full: bool| {
-        let mut state = state.clone();
-        state["diskFull"] = json!(full);
-        json!({ "members": [{ "address": "10.0.0.1:8080", "status": "leading", "state": state }] })
-    };
-    let fake = FakeServer::new()
-        .on("GET /ping", 200, "\"pong\"")
-        .once("GET /v3/members", 200, members(false))
-        .on("GET /v3/members", 200, members(true))
-        .on("GET /v3/nodes", 200, json!({ "nodes": [] }))
-        .on("GET /v3/deployments", 200, json!({ "deployments": [] }))
-        .on("GET /v2/queue", 200, json!({ "queue": [] }));
-    check(
-        &fake.run("doctor").await,
-        "
--- stdout
-✓ servers      1 reachable
-✓ members      1 of 1 reachable, leader 10.0.0.1:8080
-✓ clocks       in sync
-✓ disks        all servers have enough free space
-✓ versions     all on 0.5.0
-! nodes        no nodes, so nothing can run
-               → run `ekiden agent` on a host to add it as a node
-✓ orphans      none
-✓ deployments  0 running, none stuck
-✓ apps         none waiting
--- exit 0
-",
-    );
-    let wrong = fake.run("doctor -o jsonpath=$[?@.status=='wrong']").await;
-    check(
-        &wrong,
-        "
--- stdout
-{\"check\":\"disks\",\"status\":\"wrong\",\"what\":\"the disk of 10.0.0.1:8080 is full\",\"remedy\":\"free up space for /data on that host\"}
--- stderr
-error: found 1 problem
--- exit 1
-",
-    );
 }
 
 #[tokio::test]

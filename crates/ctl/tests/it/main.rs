@@ -14,6 +14,7 @@ mod login;
 mod no_effect;
 mod operations;
 mod output;
+mod problems;
 mod right_sizing;
 mod runbook;
 mod secrets_file;

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 
 const ALERTS: &str = include_str!("../../../../deploy/prometheus/alerts.yml");
 
-/// Returns the alerts that `ekiden runbook` lists.
+/// Returns the alerts and codes that `ekiden runbook` lists.
 async fn listed() -> Vec<String> {
     let reported = FakeServer::new().run("runbook --no-headers").await;
     reported
         .lines()
-        .filter(|it| it.starts_with("Ekiden"))
+        .filter(|line| !line.starts_with("-- "))
         .filter_map(|it| Some(it.split(' ').next()?.to_owned()))
         .collect()
 }
@@ -26,7 +26,12 @@ async fn each_alert_has_a_page_and_each_page_an_alert() {
     };
     let alerts = field("alert");
     assert!(alerts.len() > 15, "{alerts:?}");
-    assert_eq!(listed().await, alerts);
+    let pages: BTreeSet<String> = listed().await.into_iter().filter(|name| name.starts_with("Ekiden")).collect();
+    assert_eq!(pages, alerts.iter().cloned().collect());
+    for kind in wire::problem_kinds::Kind::ALL {
+        let rule = ALERTS.split("- alert: ").find(|rule| rule.lines().next() == Some(kind.alert())).unwrap();
+        assert!(rule.contains(&format!("ekiden_problem{{alert=\"{}\"", kind.alert())), "{rule}");
+    }
     let links: Vec<String> = alerts.iter().map(|it| format!("ekiden runbook {it}")).collect();
     assert_eq!(field("runbook"), links, "every alert links to its runbook");
 }

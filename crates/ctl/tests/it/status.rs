@@ -17,7 +17,12 @@ fn cluster() -> FakeServer {
     lost["lostSince"] = json!(V2);
     let mut crash = summary("/demo/crash", "crash-looping", "exit code 1", [1, 0, 0]);
     crash["restarts"] = json!(14);
+    let node_lost = problem("node-lost", "vm-2", "vm-2 is lost");
+    let mut crashing = problem("app-crash-looping", "/demo/crash", "/demo/crash is crash-looping: exit code 1");
+    crashing["since"] = json!(V1);
     FakeServer::new()
+        .on("GET /v3/problems?app=/demo", 200, problems(vec![node_lost.clone()]))
+        .on("GET /v3/problems", 200, problems(vec![node_lost, crashing]))
         .on("GET /v2/leader", 200, json!({ "leader": "10.0.0.1:8080" }))
         .on("GET /v3/nodes", 200, json!({ "nodes": [node("vm-1", "ready"), lost] }))
         .on(
@@ -51,7 +56,10 @@ vm-2         lost                        12s           -  ekiden explain vm-2
     assert_eq!((&json["leader"], &json["apps"][0]["status"]), (&json!("10.0.0.1:8080"), &json!("crash-looping")));
     assert_eq!(
         json["attention"][1],
-        json!({ "id": "/demo/crash", "status": "crash-looping", "next": "ekiden explain /demo/crash" })
+        json!({
+            "id": "/demo/crash", "status": "crash-looping", "next": "ekiden explain /demo/crash",
+            "code": "app-crash-looping", "severity": "critical",
+        })
     );
 
     let healthy = FakeServer::new()
@@ -70,10 +78,6 @@ Nothing needs attention.
 -- exit 0
 ",
     );
-    let servers = json!({ "members": [{ "address": "10.0.0.3:8080", "id": 3, "status": "unreachable" }] });
-    let healthy = healthy.on("GET /v3/members", 200, servers);
-    let seen = healthy.run("status").await;
-    assert!(seen.contains("10.0.0.3:8080  server unreachable") && !seen.contains("Nothing needs"), "{seen}");
 }
 
 #[tokio::test]
@@ -157,7 +161,6 @@ async fn instances_left_on_an_old_version_are_shown() {
         .on("PUT /v2/apps/demo/web?strict=true", 200, accepted(V1));
     for (line, expect, exit_code) in [
         ("app list", "web:1 (desired: web:2)  running (old version)", 0),
-        ("status", "running; 3 instances on an old version", 0),
         ("status /demo/web", "web:1 (desired: web:2)", 0),
         ("app update /demo/web image=web:2", "warning: /demo/web already has this definition", 0),
         ("app update /demo/web image=web:2 --wait", "but has 3 instances on an old version", 3),
@@ -173,19 +176,9 @@ async fn healthy_app_with_a_failing_new_check_or_a_failed_import_needs_attention
         (summary("/web", "deploying", "1 of 1", [1, 1, 1]), summary("/web", "running", "", [1, 1, 1]));
     on_trial["instances"]["failingNewChecks"] = json!(1);
     imported["importError"] = json!("wrong checksum");
-    for (web, overview, detail) in [
-        (on_trial, "1 of 1; a new health check fails on 1 instance", "a new health check fails"),
-        (imported, "running; its last import failed", "failed: wrong checksum"),
-    ] {
-        let fake = FakeServer::new()
-            .on("GET /v2/leader", 200, json!({ "leader": "10.0.0.1:8080" }))
-            .on("GET /v3/nodes", 200, json!({ "nodes": [] }))
-            .on("GET /v3/apps", 200, json!({ "apps": [web] }))
-            .on("GET /v3/apps/web", 200, &web);
-        for (line, expect) in [("status", overview), ("status /web", detail)] {
-            let seen = fake.run(line).await;
-            assert!(seen.contains(expect) && seen.contains("ekiden explain /web"), "{line}: {seen}");
-        }
+    for (web, detail) in [(on_trial, "a new health check fails"), (imported, "failed: wrong checksum")] {
+        let seen = FakeServer::new().on("GET /v3/apps/web", 200, &web).run("status /web").await;
+        assert!(seen.contains(detail) && seen.contains("ekiden explain /web"), "{seen}");
     }
 }
 

@@ -241,42 +241,6 @@ pub(crate) async fn fetch(session: &Session<'_>, check: bool) -> Result<(Cluster
     })
 }
 
-/// A problem with a node's snapshot stores.
-pub(crate) struct StoreProblem {
-    pub(crate) is_severe: bool,
-    pub(crate) what: String,
-    pub(crate) remedy: String,
-}
-
-pub(crate) fn problems(settings: &ClusterSettings) -> Vec<StoreProblem> {
-    let mut all = Vec::new();
-    for node in &settings.nodes {
-        let mut add = |is_severe, what: &str, remedy: String| {
-            all.push(StoreProblem { is_severe, what: format!("node {}: {what}", node.node), remedy });
-        };
-        if let Some(error) = &node.write_error {
-            let place =
-                if overrides(node, "snapshotStore") { "its agent.toml" } else { "`ekiden cluster settings show`" };
-            add(true, error, format!("its backups fail; check the store and its credentials in {place}"));
-        }
-        for error in &node.read_errors {
-            add(false, error, "until then, its snapshots are not listed and cannot be restored".to_owned());
-        }
-        for url in &node.unlisted_stores {
-            let remedy = format!(
-                "to restore from it, set it again with `ekiden cluster settings set --snapshot-store`; otherwise run \
-                 `ekiden cluster settings set --forget-store {url}`"
-            );
-            add(false, &format!("it no longer reads {url}, which may hold its snapshots"), remedy);
-        }
-        if let Some(reason) = node.unchecked.as_ref().filter(|_| settings.snapshot_store.is_some()) {
-            let remedy = "start or upgrade its agent, and run `ekiden cluster settings show`".to_owned();
-            add(false, &format!("its snapshot store was not checked: {reason}"), remedy);
-        }
-    }
-    all
-}
-
 async fn show(session: &mut Session<'_>) -> Result<()> {
     let (settings, json) = fetch(session, true).await?;
     if session.is_json() {
@@ -304,8 +268,17 @@ async fn show(session: &mut Session<'_>) -> Result<()> {
         ]);
     }
     session.table(&table, "the cluster has no nodes")?;
-    for problem in problems(&settings) {
-        session.note_toned("warning: ", Tone::Busy, &format!("{}; {}", problem.what, problem.remedy));
+    for node in &settings.nodes {
+        let unchecked = node.unchecked.iter().filter(|_| settings.snapshot_store.is_some());
+        let unchecked = unchecked.map(|reason| format!("its snapshot store was not checked: {reason}"));
+        let unlisted = node.unlisted_stores.iter().map(|url| {
+            format!(
+                "it no longer reads {url}, which may hold its snapshots; set it again, or use `--forget-store {url}`"
+            )
+        });
+        for error in node.write_error.iter().chain(&node.read_errors).cloned().chain(unlisted).chain(unchecked) {
+            session.note_toned("warning: ", Tone::Busy, &format!("node {}: {error}", node.node));
+        }
     }
     Ok(())
 }

@@ -29,7 +29,7 @@ impl Cert {
 }
 
 /// Describes a certificate's problem in one line, with the time of the next attempt.
-pub(crate) fn problem(certificate: &v3::Certificate, now_ms: u64) -> Option<String> {
+fn problem(certificate: &v3::Certificate, now_ms: u64) -> Option<String> {
     let name = &certificate.name;
     let expiry = certificate.not_after.as_deref().map(|it| relative(it, now_ms));
     let head = match (certificate.status.as_str(), expiry) {

@@ -1,9 +1,9 @@
 //! `ekiden explain`.
 
+use super::problem::report;
 use super::status;
 use crate::client::remote::Request;
 use crate::client::session::Session;
-use crate::commands::apps::cert;
 use crate::commands::change::failure_lines;
 use crate::error::{Error, Kind, Result};
 use crate::follow::{diagnosis_lines, repeats};
@@ -20,11 +20,11 @@ const NODES_MAX: usize = 10;
 /// The number of past scalings to list.
 const SCALINGS_MAX: usize = 5;
 
-/// Explain the status of an app, deployment, instance or node, or the meaning of an error code.
+/// Explain the status of an app, deployment, instance or node, or the meaning of an error or problem code.
 #[derive(Clone, Debug, Args)]
 pub struct Explain {
-    /// An app or pod such as /demo/web, a deployment or instance ID, a node name, or an error code such as E0142, which
-    /// works offline
+    /// An app or pod such as /demo/web, a deployment or instance ID, a node name, or a code such as E0142 or
+    /// node-lost, which works offline
     #[arg(value_name = "WHAT", value_parser = text::id)]
     pub(crate) id: String,
 }
@@ -59,6 +59,11 @@ impl Explain {
         if let Some(code) = Code::parse(&self.id) {
             return error(session, code);
         }
+        if let Some(kind) = wire::problem_kinds::Kind::parse(&self.id) {
+            let page = kind.declaration().runbook;
+            let value = json!({ "code": kind.code(), "title": kind.title(), "page": page });
+            return if session.is_json() { session.json(&value) } else { session.data(page) };
+        }
         if self.id.strip_prefix('E').is_some_and(|it| it.parse::<u32>().is_ok()) {
             let err = Error::new(Kind::NotFound, format!("unknown error code {}", self.id));
             return Err(err.hint(
@@ -74,6 +79,8 @@ impl Explain {
             if session.is_json() {
                 return session.json(&response);
             }
+            let subject = response.get(if response["kind"] == "node" { "id" } else { "app" });
+            let subject = subject.and_then(Value::as_str).map(str::to_owned);
             let text = match serde_json::from_value::<Explanation>(response.clone()) {
                 Ok(it) => app(session, &it),
                 Err(_) => format_explanation(
@@ -81,7 +88,12 @@ impl Explain {
                     &serde_json::from_value(response).map_err(|err| unexpected_response(&err))?,
                 ),
             };
-            return session.data(&text);
+            let mut page = Page(text);
+            if let Some(id) = subject {
+                let list = report::fetch_or_unchecked(session, if id.starts_with('/') { &id } else { "/" }).await;
+                page.problems(list, &id);
+            }
+            return session.data(&page.0);
         }
         let what = format!("no app, pod, deployment, instance or node named `{}`", self.id);
         Err(Error::new(Kind::NotFound, what).hint("run `ekiden status` for an overview"))
@@ -123,8 +135,9 @@ pub(crate) fn app(session: &Session<'_>, it: &Explanation) -> String {
         page.line(&format!("{subject}{}", step.message));
         page.line(&format!("next: {}", step.advice));
     }
-    for line in it.certificates.iter().filter_map(|it| cert::problem(it, session.now_ms())) {
-        page.line(&line);
+    for certificate in &it.certificates {
+        let reason = certificate.message.as_ref().map(|message| format!(": {message}")).unwrap_or_default();
+        page.line(&format!("the certificate for {} is {}{reason}", certificate.name, certificate.status));
     }
     for node in it.nodes.iter().take(NODES_MAX) {
         page.line(&format!("{}: {}", node.node, node.detail));
@@ -192,6 +205,22 @@ impl Page {
     fn line(&mut self, line: &str) {
         writeln!(self.0, "  {}", text::block(line.trim_end()).replace('\n', "\n      "))
             .expect("writing to a String cannot fail");
+    }
+
+    /// Adds the problems of an app or node, without the fixes that the page already has.
+    fn problems(&mut self, mut list: wire::v3::ProblemList, id: &str) {
+        let own_command = format!("ekiden explain {id}");
+        let is_new = |fix: &wire::v3::ProblemFix| {
+            let advice = fix.description.rsplit("; ").next().unwrap_or_default();
+            fix.command.as_ref() != Some(&own_command) && !self.0.contains(advice)
+        };
+        for cause in &mut list.problems {
+            cause.fixes.retain(is_new);
+            cause.effects.iter_mut().for_each(|effect| effect.fixes.retain(is_new));
+        }
+        for line in report::lines_about(&list, id) {
+            self.line(&line);
+        }
     }
 
     fn autoscaling(&mut self, it: &Autoscaling, now_ms: u64) {

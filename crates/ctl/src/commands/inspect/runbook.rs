@@ -5,18 +5,20 @@ use crate::error::{Error, Kind, Result};
 use crate::output::table::Table;
 use clap::Args;
 use serde_json::json;
+use wire::problem_kinds;
 
-/// Print the runbook for an alert, or list the alerts that have one. Works without a cluster.
+/// Print the runbook for an alert or a problem code, or list the runbooks. Works without a cluster.
 #[derive(Clone, Debug, Args)]
 pub struct Runbook {
-    /// The alert, such as EkidenNodeLost or nodelost
+    /// The alert or problem code, such as EkidenNodeLost or two-servers
     #[arg(value_name = "ALERT")]
     name: Option<String>,
 }
 
 /// A runbook.
+#[derive(Clone, Copy)]
 struct Page {
-    /// The alert's name.
+    /// The alert's name, or else the problem's code.
     name: &'static str,
     /// Markdown, with the name as its heading and one sentence per line.
     text: &'static str,
@@ -31,21 +33,26 @@ macro_rules! pages {
     };
 }
 
-/// In the order of `deploy/prometheus/alerts.yml`.
-const PAGES: &[Page] = pages! {
-    EkidenNoLeader EkidenMemberDown EkidenCommandsRefused EkidenDiskSlow EkidenClocksApart EkidenCertificateRunsOut
-    EkidenBackupOld EkidenErrors
-    EkidenNodeLost EkidenManyNodesSilent EkidenNodeDegraded EkidenDiskPressure EkidenNodeClockWrong EkidenAgentDown
-    EkidenGatewayDown EkidenDockerAway EkidenConsulAway EkidenLittleRoom
-    EkidenAppDown EkidenAppCrashLooping EkidenAppWaiting EkidenAppDegraded EkidenDeploymentFailed EkidenOutOfMemory
-    EkidenMemoryNearLimit EkidenCpuShort EkidenBudgetSpent EkidenBudgetForecast
-    EkidenRouteCertificateExpiring EkidenRouteCertificateFailing
-    EkidenDataBackupFailing EkidenWalArchiveFailing EkidenDataBackupOnNode
-    EkidenDataBackupVerificationFailed EkidenDataBackupUnverified
-    EkidenReplicaOutOfSync EkidenVolumeNearlyFull EkidenVolumeDiskNearlyFull
+/// The alerts that belong to no kind of problem.
+const OTHER_ALERTS: &[Page] = pages! {
+    EkidenNoLeader EkidenCommandsRefused EkidenDiskSlow EkidenCertificateRunsOut EkidenErrors EkidenAgentDown
+    EkidenOutOfMemory EkidenMemoryNearLimit EkidenCpuShort EkidenProblem
 };
 
+/// Returns the runbooks by name.
+fn all() -> Vec<Page> {
+    let mut pages: Vec<_> = problem_kinds::Kind::ALL.iter().copied().map(Page::of).collect();
+    pages.extend(OTHER_ALERTS);
+    pages.sort_by_key(|page| page.name);
+    pages.dedup_by_key(|page| page.name);
+    pages
+}
+
 impl Page {
+    fn of(kind: problem_kinds::Kind) -> Self {
+        Self { name: kind.declaration().page, text: kind.declaration().runbook }
+    }
+
     /// Returns the first sentence.
     fn summary(&self) -> &'static str {
         self.text.lines().skip(1).find(|it| !it.is_empty()).unwrap_or_default()
@@ -63,11 +70,11 @@ impl Runbook {
             };
         }
         if session.is_json() {
-            let all: Vec<_> = PAGES.iter().map(|it| json!({ "alert": it.name, "text": it.text })).collect();
+            let all: Vec<_> = all().iter().map(|it| json!({ "alert": it.name, "text": it.text })).collect();
             return session.json(&all);
         }
         let mut table = Table::new(&["ALERT", "SUMMARY|WHAT IT MEANS"]);
-        for it in PAGES {
+        for it in all() {
             table.row(vec![it.name.into(), it.summary().into()]);
         }
         session.table(&table, "")
@@ -75,12 +82,13 @@ impl Runbook {
 }
 
 /// Finds a runbook, ignoring case and the `Ekiden` prefix.
-fn find(typed: &str) -> Result<&'static Page> {
+fn find(typed: &str) -> Result<Page> {
     let plain = |it: &str| {
         let it = it.to_lowercase().replace(['-', '_', ' '], "");
         it.strip_prefix("ekiden").unwrap_or(&it).to_owned()
     };
-    PAGES.iter().find(|it| plain(it.name) == plain(typed)).ok_or_else(|| {
+    let by_name = all().into_iter().find(|page| plain(page.name) == plain(typed));
+    by_name.or_else(|| problem_kinds::Kind::parse(typed).map(Page::of)).ok_or_else(|| {
         let err = Error::new(Kind::NotFound, format!("no runbook for `{typed}`"));
         err.hint("list the runbooks with `ekiden cluster runbook`")
     })

@@ -1,26 +1,21 @@
 //! `ekiden status`: an overview of the cluster, or of one app, pod or group.
 
+mod attention;
+
+use super::problem::report;
 use crate::client::remote::Request;
 use crate::client::session::Session;
-use crate::commands::apps::data::{backups, recovery};
+use crate::commands::apps::data::backups;
 use crate::commands::apps::route::urls;
 use crate::error::{Kind, Result};
-use crate::output::table::{Card, Cell, Table, Tone};
+use crate::output::table::{Card, Cell, Tone};
 use crate::text;
 use clap::Args;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use wire::v2::LeaderInfo;
-use wire::v3::{
-    AppStatus, AppSummary, AppSummaryList, Gateway, GatewayList, Member, MemberList, Node, NodeList, RecoveryStep,
-};
-
-/// Further problems are only counted, unless the output is wide.
-const LISTED_MAX: usize = 30;
-
-/// The causes of further problems are left to `ekiden explain`.
-const DIAGNOSES_MAX: usize = 10;
+use wire::v3::{AppStatus, AppSummary, AppSummaryList, NodeList};
 
 /// Further URLs are only counted.
 const URLS_MAX: usize = 5;
@@ -50,136 +45,29 @@ impl Status {
     }
 }
 
-/// Something that needs attention.
-struct AttentionItem<'a> {
-    id: &'a str,
-    status: &'a str,
-    status_text: String,
-    since: Option<&'a str>,
-    restarts: u32,
-    /// The command that helps, if it is not `ekiden explain`.
-    next: Option<&'a str>,
-}
-
-impl<'a> AttentionItem<'a> {
-    fn unchecked(id: &'a str) -> Self {
-        let (status_text, next) = ("not fully checked".to_owned(), Some("ekiden cluster doctor"));
-        Self { id, status: "not-checked", status_text, since: None, restarts: 0, next }
-    }
-
-    fn of_app(it: &'a AppSummary) -> Option<Self> {
-        let AppStatus { status, since, restarts, .. } = &it.how;
-        let is_fine = matches!(status.as_str(), "running" | "deploying" | "idle" | "suspended" | "sleeping" | "waking")
-            && !is_blocked(it);
-        let outdated = outdated(it).filter(|_| !is_blocked(it));
-        let failed_import = it.import_error.as_ref().map(|_| "its last import failed".to_owned());
-        let mut parts = vec![status_text(&it.how)];
-        let failing = failing_new_checks(it).or_else(|| {
-            let is_unnamed = is_fine && it.diagnosis.is_some();
-            is_unnamed.then(|| "new instances fail".to_owned())
-        });
-        parts.extend([outdated, failing, failed_import].into_iter().flatten());
-        (!is_fine || parts.len() > 1).then(|| Self {
-            id: &it.id,
-            status,
-            status_text: parts.join("; "),
-            since: Some(since),
-            restarts: *restarts,
-            next: None,
-        })
-    }
-
-    fn of_node(it: &'a Node) -> Option<Self> {
-        let reason = it.reason.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
-        let status_text = format!("{}{reason}", it.status);
-        let since = it.lost_since.as_deref();
-        (it.status != "ready").then(|| Self {
-            id: &it.name,
-            status: &it.status,
-            status_text,
-            since,
-            restarts: 0,
-            next: None,
-        })
-    }
-
-    fn of_server(server: &'a Member) -> Option<Self> {
-        server.state.is_none().then(|| Self {
-            id: &server.address,
-            status: "server-unreachable",
-            status_text: "server unreachable".to_owned(),
-            since: None,
-            restarts: 0,
-            next: Some("ekiden cluster doctor"),
-        })
-    }
-
-    fn of_gateway(gateway: &'a Gateway) -> Option<Self> {
-        // The cause and the fix follow the semicolon.
-        let summary = gateway.problems.first()?.split(';').next()?;
-        Some(Self {
-            id: &gateway.node,
-            status: "gateway-problem",
-            status_text: format!("gateway: {summary}"),
-            since: None,
-            restarts: 0,
-            next: Some("ekiden route gateways"),
-        })
-    }
-
-    fn of_backup(app: &'a str, problem: backups::Problem) -> Self {
-        let backups::Problem { status, message, next, .. } = problem;
-        Self { id: app, status, status_text: message, since: None, restarts: 0, next: Some(next) }
-    }
-
-    fn of_recovery(it: &'a RecoveryStep) -> Self {
-        let next = it.command.as_deref().or((it.id == "/").then_some("ekiden cluster doctor"));
-        Self { id: &it.id, status: &it.kind, status_text: it.kind.replace('-', " "), since: None, restarts: 0, next }
-    }
-
-    /// Returns the command that explains the problem.
-    fn explain_command(&self) -> String {
-        self.next.map_or_else(|| format!("ekiden explain {}", self.id), str::to_owned)
-    }
+/// Returns the request for the summaries of a group's apps.
+pub(crate) fn apps_request(group: &str) -> Request {
+    let request = Request::get("/v3/apps");
+    if group == "/" { request } else { request.with("group", group) }
 }
 
 /// Prints the cluster's status, limited to the apps in `group`.
 async fn print_cluster(session: &mut Session<'_>, group: &str) -> Result<()> {
     let (nodes, nodes_json) = session.request::<NodeList>(Request::get("/v3/nodes")).await?;
-    let request = Request::get("/v3/apps");
-    let request = if group == "/" { request } else { request.with("group", group) };
-    let (apps, apps_json) = session.request::<AppSummaryList>(request).await?;
+    let (apps, apps_json) = session.request::<AppSummaryList>(apps_request(group)).await?;
     let leader = session.request_optional::<LeaderInfo>(Request::get("/v2/leader")).await?.map(|it| it.0.leader);
-    let nodes_troubled = nodes.nodes.iter().filter_map(AttentionItem::of_node);
-    let mut troubles: Vec<_> = nodes_troubled.chain(apps.apps.iter().filter_map(AttentionItem::of_app)).collect();
-    let steps = recovery::fetch(session, group).await?;
-    troubles.extend(steps.iter().map(AttentionItem::of_recovery));
-    // The first release does not list its servers.
-    let servers = session.request::<MemberList>(Request::get("/v3/members")).await;
-    let servers = session.checked("the servers", servers.map(|(list, _)| list.members));
-    troubles.extend(servers.iter().flatten().filter_map(AttentionItem::of_server));
-    let gateways = session.request::<GatewayList>(Request::get("/v3/gateways")).await;
-    let gateways = session.checked("the gateways", gateways.map(|(list, _)| list.gateways));
-    troubles.extend(gateways.iter().flatten().filter_map(AttentionItem::of_gateway));
-    let backups = backups::fetch_list(session, group).await;
-    let backups = session.checked("the backups", backups);
-    let problems = backups.iter().flat_map(backups::problems);
-    troubles.extend(problems.map(|(app, problem)| AttentionItem::of_backup(app, problem)));
-    let routes = if session.is_json() { Ok(Vec::new()) } else { urls::fetch(session, &[group]).await };
-    let routes = session.checked("the routes", routes);
-    if servers.is_none() || gateways.is_none() || backups.is_none() || routes.is_none() {
-        troubles.push(AttentionItem::unchecked(group));
-    }
+    let problems = report::fetch_or_unchecked(session, group).await;
     if session.is_json() {
-        let attention =
-            troubles.iter().map(|it| json!({ "id": it.id, "status": it.status, "next": it.explain_command() }));
         return session.json(&json!({
             "leader": leader,
             "nodes": nodes_json["nodes"],
             "apps": apps_json["apps"],
-            "attention": attention.collect::<Vec<Value>>(),
+            "attention": attention::to_json(&problems, group),
         }));
     }
+    let routes = urls::fetch(session, &[group]).await;
+    let routes = session.checked("the routes", routes);
+    let lacks_routes = routes.is_none();
     let routes = routes.unwrap_or_default();
     let mut glance = String::new();
     let mut line = |name: &str, value: &str| {
@@ -198,41 +86,7 @@ async fn print_cluster(session: &mut Session<'_>, group: &str) -> Result<()> {
         session.data(&glance)?;
     }
     let has_warnings = urls::warn(session, &routes);
-    if troubles.is_empty() {
-        if !has_warnings {
-            session.note("Nothing needs attention.");
-        }
-        return Ok(());
-    }
-    if session.is_human_readable() {
-        session.data("\n")?;
-    }
-    let mut table = Table::new(&["ATTENTION", "STATUS", "SINCE", "RESTARTS", "NEXT"]);
-    let n_listed = if session.is_wide() { troubles.len() } else { LISTED_MAX };
-    for it in troubles.iter().take(n_listed) {
-        let restarts = if it.restarts == 0 { "-".to_owned() } else { it.restarts.to_string() };
-        table.row(vec![
-            it.id.into(),
-            Cell::toned(&it.status_text, tone(it.status)),
-            it.since.map_or_else(|| "-".to_owned(), |it| session.age(it)).into(),
-            Cell::right(restarts),
-            it.explain_command().into(),
-        ]);
-    }
-    session.table(&table, "")?;
-    if troubles.len() > n_listed {
-        session.note(&format!("and {} more; list them all with `ekiden status -o wide`", troubles.len() - n_listed));
-    }
-    print_diagnoses(session, &apps.apps);
-    recovery::print(session, &steps);
-    Ok(())
-}
-
-fn print_diagnoses(session: &mut Session<'_>, apps: &[AppSummary]) {
-    for it in apps.iter().filter_map(|app| app.diagnosis.as_ref()).take(DIAGNOSES_MAX) {
-        session.note(&format!("{}: {}", it.app, it.cause));
-        session.note(&format!("  fix: {}", it.fix));
-    }
+    attention::print(session, &problems, &apps.apps, has_warnings || lacks_routes)
 }
 
 /// Formats counts by status, most frequent first: `3: 2 ready, 1 lost`.
@@ -299,9 +153,11 @@ async fn print_app(session: &mut Session<'_>, app: &AppSummary, value: &Value) -
     }
     session.card(&card)?;
     urls::warn(session, &routes);
-    let steps = recovery::fetch(session, &app.id).await?;
-    recovery::print(session, &steps);
-    if let Some(next) = explain_command(app).filter(|_| steps.is_empty()) {
+    let lines = report::lines_about(&report::fetch_or_unchecked(session, &app.id).await, &app.id);
+    for line in &lines {
+        session.note(line);
+    }
+    if let Some(next) = explain_command(app).filter(|next| !lines.iter().any(|line| line.contains(next))) {
         let what = if app.diagnosis.is_some() { "details" } else { "the cause and a fix" };
         session.note(&format!("run `{next}` for {what}"));
     }
@@ -349,9 +205,11 @@ pub(crate) fn list_cell(app: &AppSummary) -> Cell {
     }
 }
 
-/// Returns the command that explains an app's problem, if it has one.
+/// Returns the command that explains an app's summary, if that shows anything unusual.
 pub(crate) fn explain_command(app: &AppSummary) -> Option<String> {
-    AttentionItem::of_app(app).map(|it| it.explain_command())
+    let is_unusual = app.how.waits || tone(&app.how.status) == Tone::Bad || is_blocked(app) || outdated(app).is_some();
+    let has_error = app.diagnosis.is_some() || app.import_error.is_some() || app.instances.failing_new_checks > 0;
+    (is_unusual || has_error).then(|| format!("ekiden explain {}", app.id))
 }
 
 /// Fetches the statuses of a group's apps and pods, by ID.
@@ -399,8 +257,7 @@ pub(crate) fn status_text(how: &AppStatus) -> String {
 pub(crate) fn tone(status: &str) -> Tone {
     match status {
         "running" | "ready" => Tone::Good,
-        "deploying" | "waking" | "waiting" | "delayed" | "backup-node-local" | "backup-unknown"
-        | "backup-unverified" => Tone::Busy,
+        "deploying" | "waking" | "waiting" | "delayed" => Tone::Busy,
         "idle" | "suspended" | "sleeping" => Tone::Muted,
         _ => Tone::Bad,
     }

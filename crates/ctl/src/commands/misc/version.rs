@@ -3,9 +3,9 @@
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::Result;
-use crate::version::Build;
 use clap::Args;
 use serde_json::{Value, json};
+use wire::build::Build;
 
 /// Print the version of this binary and, if it is reachable, of the cluster.
 #[derive(Clone, Debug, Args)]

@@ -170,6 +170,9 @@ impl Script {
                 return (200, String::new(), r#"{"steps":[]}"#.to_owned());
             }
             let route = request.split('?').next().and_then(|path| path.strip_prefix("GET /v3/")).unwrap_or_default();
+            if route == "problems" {
+                return (200, String::new(), wire::problems(Vec::new()).to_string());
+            }
             if route == "volumes" {
                 return (200, String::new(), serde_json::json!(::wire::v3::VolumeList::default()).to_string());
             }

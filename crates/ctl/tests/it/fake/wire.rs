@@ -202,3 +202,22 @@ pub(crate) fn pod_status(id: &str, word: &str, wanted: u32, instances: &[Value])
         "terminationHistory": [], "lastUpdated": V2, "lastChanged": V1,
     })
 }
+
+/// A problem of a declared kind, whose fix is to explain its subject.
+pub(crate) fn problem(code: &str, id: &str, message: &str) -> Value {
+    let declared = ::wire::problem_kinds::Kind::parse(code).expect("a declared code").declaration();
+    let command = format!("ekiden explain {id}");
+    let fix = json!({ "action": "inspect", "description": format!("see `{command}`"), "command": command, "canLoseData": false });
+    json!({
+        "key": format!("{code}:{id}"), "code": code, "title": "", "severity": declared.severity, "apps": [], "since": V2,
+        "subject": { "kind": "app", "id": id }, "message": message, "fixes": [fix], "effects": [],
+        "check": declared.check, "status": declared.status,
+    })
+}
+
+/// The response of `GET /v3/problems`.
+pub(crate) fn problems(all: Vec<Value>) -> Value {
+    let mut list = json!(::wire::v3::ProblemList::default());
+    list["problems"] = Value::Array(all);
+    list
+}

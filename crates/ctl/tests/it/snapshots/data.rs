@@ -67,14 +67,16 @@ async fn warns_when_old_snapshots_were_not_removed() {
 
 #[tokio::test]
 async fn the_list_warns_about_backups_that_fail_or_stay_on_their_node() {
-    for (status, node, expected) in [
-        ("ok", None, "\nbackups of /db: ok"),
-        ("ok", Some("n1"), "stored only on its own node, n1; see `ekiden cluster runbook EkidenDataBackupOnNode`"),
-        ("late", None, "warning: backups of /db: late; see `ekiden cluster runbook EkidenDataBackupFailing`"),
+    let problem = |code| vec![crate::fake::wire::problem(code, "/db", "/db: at risk")];
+    for (status, node, problems, expected) in [
+        ("ok", None, problem("app-down"), "\nbackups of /db: ok\n-- exit"),
+        ("ok", Some("n1"), problem("backup-node-local"), "stored only on its own node, n1\nwarning: /db: at risk; see"),
+        ("late", None, problem("backup-late"), "backups of /db: late\nwarning: /db: at risk; see"),
     ] {
         let backup = json!({ "app": "/db", "schedule": "@daily", "zone": "UTC", "keep": 7, "status": status, "onlyOnNode": node });
         let fake = FakeServer::new()
             .on("GET /v3/data?name=/db", 200, json!({ "snapshots": [snapshot(TAKEN, "kept")] }))
+            .on("GET /v3/problems?app=/db", 200, crate::fake::wire::problems(problems))
             .on("GET /v3/backups?app=/db", 200, json!({ "backups": [backup] }));
         let output = fake.run("data list db").await;
         assert!(output.contains(expected) && output.ends_with("-- exit 0\n"), "{output}");

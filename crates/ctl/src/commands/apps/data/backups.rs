@@ -1,23 +1,11 @@
-//! The status of scheduled backups, as `data list`, `status` and `cluster doctor` show it.
+//! The status of scheduled backups, as `data list` and `status` show it.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::Result;
 use crate::text;
 use std::time::Duration;
-use wire::v3::{AppBackup, BackupList, BackupVerification, ContinuousBackup, Verification};
-
-/// Something wrong with an app's backups.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Problem {
-    /// A status for scripts, such as `backup-failed`.
-    pub(crate) status: &'static str,
-    pub(crate) message: String,
-    /// The command that explains how to fix it.
-    pub(crate) next: &'static str,
-    /// Backups are missing, as opposed to being at risk.
-    pub(crate) is_severe: bool,
-}
+use wire::v3::{AppBackup, BackupList, ContinuousBackup, Verification};
 
 /// Returns the backup status of the apps at or under `path`. Older servers have none.
 pub(crate) async fn fetch_list(session: &Session<'_>, path: &str) -> Result<BackupList> {
@@ -25,75 +13,11 @@ pub(crate) async fn fetch_list(session: &Session<'_>, path: &str) -> Result<Back
     Ok(list.unwrap_or_default().0)
 }
 
-/// Returns the most serious problem of an app's backups.
-pub(crate) fn problem(backup: &AppBackup) -> Option<Problem> {
-    let problems = [missing_backup(backup), backup.verification.as_ref().and_then(unverified), on_node(backup)];
-    problems.into_iter().flatten().min_by_key(|problem| !problem.is_severe)
-}
-
-/// Returns the problem of an app's continuous backup.
-pub(crate) fn continuous_problem(backup: &ContinuousBackup) -> Option<Problem> {
-    let (status, what) = match backup.status.as_str() {
-        "failed" => (
-            "backup-failed",
-            format!("continuous backup failed, and {} of WAL wait", text::bytes(backup.backlog_bytes)),
-        ),
-        "unknown" => ("backup-unknown", "continuous backup status is unknown".to_owned()),
-        _ => return None,
-    };
-    let (message, next) =
-        (with_reason(&what, backup.reason.as_deref()), "ekiden cluster runbook EkidenWalArchiveFailing");
-    Some(Problem { status, message, next, is_severe: backup.status == "failed" })
-}
-
-/// Returns each app's problems with scheduled and continuous backups.
-pub(crate) fn problems(list: &BackupList) -> impl Iterator<Item = (&String, Problem)> {
-    let scheduled = list.backups.iter().filter_map(|backup| Some((&backup.app, problem(backup)?)));
-    scheduled.chain(list.continuous.iter().filter_map(|backup| Some((&backup.app, continuous_problem(backup)?))))
-}
-
 /// Describes an app's continuous backup in one line: `ok; archived until 12s ago`.
 pub(crate) fn continuous_summary(backup: &ContinuousBackup, now_ms: u64) -> String {
     let status = with_reason(&backup.status, backup.reason.as_deref());
     let until = backup.until.as_ref().map(|until| format!("; archived until {} ago", text::age(now_ms, until)));
     format!("{status}{}", until.unwrap_or_default())
-}
-
-fn missing_backup(backup: &AppBackup) -> Option<Problem> {
-    let (status, what) = match backup.status.as_str() {
-        "failed" => ("backup-failed", "backup failed"),
-        "late" => ("backup-late", "backup is late"),
-        "unknown" => ("backup-unknown", "backup status is unknown"),
-        _ => return None,
-    };
-    let next = "ekiden cluster runbook EkidenDataBackupFailing";
-    let message = with_reason(what, backup.reason.as_deref());
-    Some(Problem { status, message, next, is_severe: backup.status != "unknown" })
-}
-
-fn unverified(verification: &BackupVerification) -> Option<Problem> {
-    let message = |what| with_reason(what, verification.reason.as_deref());
-    match verification.status.as_str() {
-        "failed" => Some(Problem {
-            status: "backup-verification-failed",
-            message: message("backup failed verification"),
-            next: "ekiden cluster runbook EkidenDataBackupVerificationFailed",
-            is_severe: true,
-        }),
-        "skipped" => Some(Problem {
-            status: "backup-unverified",
-            message: message("backup is not verified"),
-            next: "ekiden cluster runbook EkidenDataBackupUnverified",
-            is_severe: false,
-        }),
-        _ => None,
-    }
-}
-
-fn on_node(backup: &AppBackup) -> Option<Problem> {
-    let message = format!("backups are stored only on its own node, {}", backup.only_on_node.as_ref()?);
-    let next = "ekiden cluster runbook EkidenDataBackupOnNode";
-    Some(Problem { status: "backup-node-local", message, next, is_severe: false })
 }
 
 fn with_reason(what: &str, reason: Option<&str>) -> String {

@@ -4,6 +4,7 @@ use super::backups;
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::commands::apps::volume;
+use crate::commands::inspect::problem::report;
 use crate::error::{Error, Kind, Result};
 use crate::output::table::Cell;
 use crate::text;
@@ -57,21 +58,20 @@ impl List {
         for window in &list.windows {
             session.note(&describe_window(window));
         }
-        let status = backups::fetch_list(session, &self.name.as_deref().map_or("/".to_owned(), text::app_id)).await;
+        let path = self.name.as_deref().map_or_else(|| "/".to_owned(), text::app_id);
+        let status = backups::fetch_list(session, &path).await;
         let status = session.checked("the scheduled backups", status).unwrap_or_default();
         for backup in &status.continuous {
-            let (app, summary) = (&backup.app, backups::continuous_summary(backup, session.now_ms()));
-            session.note(&match backups::continuous_problem(backup) {
-                Some(problem) => format!("warning: {app}: {}; see `{}`", problem.message, problem.next),
-                None => format!("continuous backup of {app}: {summary}"),
-            });
+            let summary = backups::continuous_summary(backup, session.now_ms());
+            session.note(&format!("continuous backup of {}: {summary}", backup.app));
         }
-        for backup in status.backups {
-            let summary = backups::summary(&backup, session.now_ms());
-            session.note(&match backups::problem(&backup) {
-                Some(it) => format!("warning: backups of {}: {summary}; see `{}`", backup.app, it.next),
-                None => format!("backups of {}: {summary}", backup.app),
-            });
+        for backup in &status.backups {
+            session.note(&format!("backups of {}: {}", backup.app, backups::summary(backup, session.now_ms())));
+        }
+        let problems = report::fetch_optional(session, &path, false).await;
+        let problems = session.checked("the backups for problems", problems).flatten().unwrap_or_default();
+        for problem in problems.all().filter(|problem| problem.check == "data" && problem.needs_attention()) {
+            session.note(&format!("warning: {}; {}", problem.message, report::fixes(problem)));
         }
         require_complete(&list)
     }

@@ -1,4 +1,4 @@
-//! What is missing after a failure, as `status`, `cluster doctor` and `node remove` show it.
+//! What is missing after a failure, as `data import` and `node remove` show it.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;

@@ -1,5 +1,6 @@
 //! Checks that this host has the services that a node needs.
 
+use super::finding::{Finding, Status};
 use crate::platform::{self, DOCKER_SOCKET as DOCKER};
 use std::path::Path;
 use std::time::Duration;
@@ -11,8 +12,25 @@ const CONSUL: &str = "127.0.0.1:8500";
 /// Local services respond quickly.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
+pub(super) async fn check() -> [Finding; 2] {
+    let finding = |check, result: Result<String, String>, status, remedy: &str| match result {
+        Ok(version) => Finding::passed(check, version),
+        Err(error) => Finding::new(check, status, error, remedy),
+    };
+    let optional = "for service discovery, run a Consul agent and set `consul.address` in agent.toml";
+    [
+        finding(
+            "docker",
+            docker().await,
+            Status::Wrong,
+            "a node needs Docker; install it and run `systemctl start docker`",
+        ),
+        finding("consul", consul().await, Status::Odd, optional),
+    ]
+}
+
 /// Returns the Docker daemon's version, or why it is unavailable.
-pub(super) async fn docker() -> Result<String, String> {
+async fn docker() -> Result<String, String> {
     if cfg!(unix) && !Path::new(DOCKER).exists() {
         return Err(format!("no Docker socket at {DOCKER}"));
     }
@@ -23,7 +41,7 @@ pub(super) async fn docker() -> Result<String, String> {
 }
 
 /// Returns the Consul agent's version, or why it is unavailable.
-pub(super) async fn consul() -> Result<String, String> {
+async fn consul() -> Result<String, String> {
     let response = with_timeout(async { get_json(TcpStream::connect(CONSUL).await?, "/v1/agent/self").await }).await;
     let response = response.map_err(|why| format!("no Consul agent is responding at {CONSUL}: {why}"))?;
     let version = response["Config"]["Version"].as_str().unwrap_or("unknown");
