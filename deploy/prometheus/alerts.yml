@@ -1,7 +1,8 @@
 # Alerting rules for Ekiden. Page someone for `critical` alerts; handle `warning` alerts the same day.
 #
 # Each alert has a runbook, which also works offline: `ekiden runbook NAME`.
-# Every server exports the cluster state, so the rules deduplicate those series with `max by`.
+# Most rules render `ekiden_problem`, the leader's list of problems; their one-minute range bridges a leader change.
+# The others need metrics that the leader does not have.
 # To test the rules, run `promtool test rules alerts.test.yml`.
 
 groups:
@@ -17,8 +18,12 @@ groups:
           runbook: ekiden runbook EkidenNoLeader
 
       - alert: EkidenMemberDown
-        expr: up{job="ekiden-members"} == 0
-        for: 2m
+        # Without a leader there is no list, so the scrapes decide.
+        expr: >-
+          max by (instance) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenMemberDown",muted="false"}[1m]), "instance", "$1", "subject", "(.*)"))
+          or (up{job="ekiden-members"} == 0 unless on () ekiden_raft_leading == 1)
+        for: 3m
         labels: { severity: warning }
         annotations:
           summary: Server {{ $labels.instance }} is unreachable.
@@ -44,11 +49,13 @@ groups:
           runbook: ekiden runbook EkidenDiskSlow
 
       - alert: EkidenClocksApart
-        expr: abs(ekiden_clock_ahead_seconds) > 2
+        expr: >-
+          max by (instance) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenClocksApart",muted="false"}[1m]), "instance", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: The clock of server {{ $labels.instance }} is off by {{ $value | humanizeDuration }}.
+          summary: The clock of server {{ $labels.instance }} is wrong.
           description: Timeouts are not affected, but schedules, expiry dates and displayed times can be wrong.
           runbook: ekiden runbook EkidenClocksApart
 
@@ -64,14 +71,13 @@ groups:
           runbook: ekiden runbook EkidenCertificateRunsOut
 
       - alert: EkidenBackupOld
-        expr: time() - ekiden_backup_last_success_seconds > 2 * ekiden_backup_every_seconds
+        expr: >-
+          max by (instance) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenBackupOld",muted="false"}[1m]), "instance", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
-          # The metric is 0 until the first success, which makes the age that of the Unix epoch.
-          summary: >-
-            {{ if gt $value 1e9 }}Server {{ $labels.instance }} has no backup.
-            {{- else }}The last backup of server {{ $labels.instance }} is {{ $value | humanizeDuration }} old.{{ end }}
+          summary: Server {{ $labels.instance }} has no recent backup.
           description: If all servers are lost, so are the changes since that backup. The backup directory may be full or not mounted.
           runbook: ekiden runbook EkidenBackupOld
 
@@ -89,7 +95,9 @@ groups:
   - name: ekiden-nodes
     rules:
       - alert: EkidenNodeLost
-        expr: max by (node) (ekiden_node_status{status="lost"}) == 1
+        expr: >-
+          max by (node) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenNodeLost",muted="false",severity!="notice"}[1m]), "node", "$1", "subject", "(.*)"))
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -98,8 +106,8 @@ groups:
           runbook: ekiden runbook EkidenNodeLost
 
       - alert: EkidenManyNodesSilent
-        expr: max(ekiden_breaker_open) == 1
-        for: 1m
+        expr: max(max_over_time(ekiden_problem{alert="EkidenManyNodesSilent",muted="false"}[1m]))
+        for: 2m
         labels: { severity: critical }
         annotations:
           summary: The node-loss circuit breaker has tripped because many nodes are unresponsive.
@@ -107,7 +115,9 @@ groups:
           runbook: ekiden runbook EkidenManyNodesSilent
 
       - alert: EkidenNodeDegraded
-        expr: max by (node) (ekiden_node_status{status="degraded"}) == 1
+        expr: >-
+          max by (node) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenNodeDegraded",muted="false",severity!="notice"}[1m]), "node", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -116,7 +126,9 @@ groups:
           runbook: ekiden runbook EkidenNodeDegraded
 
       - alert: EkidenDiskPressure
-        expr: max by (node) (ekiden_node_condition{condition="disk-pressure"}) == 1
+        expr: >-
+          max by (node) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenDiskPressure",muted="false",severity!="notice"}[1m]), "node", "$1", "subject", "(.*)"))
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -125,7 +137,9 @@ groups:
           runbook: ekiden runbook EkidenDiskPressure
 
       - alert: EkidenNodeClockWrong
-        expr: max by (node) (ekiden_node_condition{condition="clock-wrong"}) == 1
+        expr: >-
+          max by (node) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenNodeClockWrong",muted="false"}[1m]), "node", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -143,43 +157,44 @@ groups:
           runbook: ekiden runbook EkidenAgentDown
 
       - alert: EkidenGatewayDown
-        expr: up{job="ekiden-gateways"} == 0
-        for: 1m
+        expr: >-
+          max by (instance) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenGatewayDown",muted="false"}[1m]), "instance", "$1", "subject", "(.*)"))
+        for: 2m
         labels: { severity: critical }
         annotations:
-          summary: Prometheus cannot reach the gateway at {{ $labels.instance }}.
+          summary: The gateway on node {{ $labels.instance }} is not connected.
           description: Without its gateway, a node's instances get no routed traffic and cannot reach other apps by name.
           runbook: ekiden runbook EkidenGatewayDown
 
       - alert: EkidenDockerAway
-        expr: sum by (instance) (rate(ekiden_agent_docker_seconds_count{result="away"}[5m])) > 0
+        expr: >-
+          max by (instance) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenDockerAway",muted="false",severity!="notice"}[1m]), "instance", "$1", "subject", "(.*)"))
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: The Docker daemon is not responding to the agent at {{ $labels.instance }}.
+          summary: The Docker daemon of node {{ $labels.instance }} is not responding.
           description: The node cannot start or stop containers. Running containers continue if live-restore is enabled.
           runbook: ekiden runbook EkidenDockerAway
 
       - alert: EkidenConsulAway
-        expr: sum by (instance) (rate(ekiden_agent_consul_requests_total{result="failed"}[5m])) > 0
+        expr: >-
+          max by (instance) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenConsulAway",muted="false",severity!="notice"}[1m]), "instance", "$1", "subject", "(.*)"))
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: Consul requests from the agent at {{ $labels.instance }} are failing.
+          summary: Consul requests from node {{ $labels.instance }} are failing.
           description: New instances on this node are not registered, and stopped instances stay registered.
           runbook: ekiden runbook EkidenConsulAway
 
       - alert: EkidenLittleRoom
-        expr: >-
-          sum(max by (node) (ekiden_node_memory_bytes{kind="used"}))
-          / sum(max by (node) (ekiden_node_memory_bytes{kind="capacity"})) > 0.9
-          or
-          sum(max by (node) (ekiden_node_cpu_cores{kind="used"}))
-          / sum(max by (node) (ekiden_node_cpu_cores{kind="capacity"})) > 0.9
+        expr: max(max_over_time(ekiden_problem{alert="EkidenLittleRoom",muted="false"}[1m]))
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $value | humanizePercentage }} of the cluster''s memory or CPU is reserved.'
+          summary: Over 90% of the cluster's memory or CPU is reserved.
           description: If a node is lost, its instances may not fit elsewhere. Rolling updates that need an extra instance may have to wait.
           runbook: ekiden runbook EkidenLittleRoom
 
@@ -187,17 +202,19 @@ groups:
     rules:
       - alert: EkidenAppDown
         expr: >-
-          max by (app) (ekiden_app_instances{state="wanted"}) > 0
-          and max by (app) (ekiden_app_instances{state="serving"}) == 0
-        for: 2m
+          max by (app) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenAppDown",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
+        for: 3m
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.app }} has no healthy instances.'
-          description: The desired instance count is {{ $value }}.
+          description: Run `ekiden explain {{ $labels.app }}` for the cause.
           runbook: ekiden runbook EkidenAppDown
 
       - alert: EkidenAppCrashLooping
-        expr: max by (app) (ekiden_app_status{status="crash-looping"}) == 1
+        expr: >-
+          max by (app) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenAppCrashLooping",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -206,7 +223,9 @@ groups:
           runbook: ekiden runbook EkidenAppCrashLooping
 
       - alert: EkidenAppWaiting
-        expr: max by (app) (ekiden_app_status{status=~"waiting|delayed"}) == 1
+        expr: >-
+          max by (app) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenAppWaiting",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -215,7 +234,9 @@ groups:
           runbook: ekiden runbook EkidenAppWaiting
 
       - alert: EkidenAppDegraded
-        expr: max by (app) (ekiden_app_status{status=~"degraded|lost"}) == 1
+        expr: >-
+          max by (app) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenAppDegraded",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -224,7 +245,7 @@ groups:
           runbook: ekiden runbook EkidenAppDegraded
 
       - alert: EkidenDeploymentFailed
-        expr: sum(increase(ekiden_deployment_seconds_count{result="failed"}[15m])) > 0
+        expr: max(max_over_time(ekiden_problem{alert="EkidenDeploymentFailed",muted="false"}[1m]))
         labels: { severity: warning }
         annotations:
           summary: A deployment failed in the last 15 minutes.
@@ -258,36 +279,42 @@ groups:
           runbook: ekiden runbook EkidenCpuShort
 
       - alert: EkidenBudgetSpent
-        expr: max by (group) (ekiden_budget{kind="spent"}) / max by (group) (ekiden_budget{kind="limit"}) >= 0.8
+        expr: >-
+          max by (group) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenBudgetSpent",muted="false"}[1m]), "group", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.group }} has spent {{ $value | humanizePercentage }} of its budget for this month.'
+          summary: '{{ $labels.group }} has spent at least 80% of its budget for this month.'
           description: Its apps keep running, even after the budget is used up.
           runbook: ekiden runbook EkidenBudgetSpent
 
       - alert: EkidenBudgetForecast
-        expr: max by (group) (ekiden_budget{kind="forecast"}) / max by (group) (ekiden_budget{kind="limit"}) > 1
-        for: 30m
+        expr: >-
+          max by (group) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenBudgetForecast",muted="false"}[1m]), "group", "$1", "subject", "(.*)"))
+        for: 2m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.group }} will spend {{ $value | humanizePercentage }} of its budget for this month.'
+          summary: '{{ $labels.group }} will exceed its budget for this month.'
           description: The forecast assumes that its apps go on at their current cost.
           runbook: ekiden runbook EkidenBudgetForecast
 
       - alert: EkidenRouteCertificateExpiring
         expr: >-
-          max by (name) (ekiden_route_certificate_until_seconds) - time()
-          < clamp_max(max by (name) (ekiden_route_certificate_lifetime_seconds) / 6, 14 * 86400)
+          max by (name) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenRouteCertificateExpiring",muted="false"}[1m]), "name", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: The certificate for {{ $labels.name }} expires in {{ $value | humanizeDuration }} and has not been renewed.
+          summary: The certificate for {{ $labels.name }} expires soon and has not been renewed.
           description: After it expires, clients reject HTTPS connections to that host.
           runbook: ekiden runbook EkidenRouteCertificateExpiring
 
       - alert: EkidenRouteCertificateFailing
-        expr: max by (name) (ekiden_route_certificate_failures) > 0
+        expr: >-
+          max by (name) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenRouteCertificateFailing",muted="false"}[1m]), "name", "$1", "subject", "(.*)"))
         for: 30m
         labels: { severity: warning }
         annotations:
@@ -296,8 +323,9 @@ groups:
           runbook: ekiden runbook EkidenRouteCertificateFailing
 
       - alert: EkidenDataBackupFailing
-        # Only the leader exports these series, so the range bridges a leader change.
-        expr: max by (app) (max_over_time(ekiden_app_backup_status{status=~"failed|late|unknown"}[2m])) > 0
+        expr: >-
+          max by (app) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenDataBackupFailing",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -306,7 +334,9 @@ groups:
           runbook: ekiden runbook EkidenDataBackupFailing
 
       - alert: EkidenWalArchiveFailing
-        expr: max by (app) (max_over_time(ekiden_agent_wal_archive_failing[2m])) > 0
+        expr: >-
+          max by (app) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenWalArchiveFailing",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
         for: 5m
         labels: { severity: critical }
         annotations:
@@ -315,7 +345,9 @@ groups:
           runbook: ekiden runbook EkidenWalArchiveFailing
 
       - alert: EkidenDataBackupOnNode
-        expr: max by (app) (max_over_time(ekiden_app_backup_node_local[2m])) > 0
+        expr: >-
+          max by (app) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenDataBackupOnNode",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
         for: 30m
         labels: { severity: warning }
         annotations:
@@ -325,17 +357,19 @@ groups:
 
       - alert: EkidenDataBackupVerificationFailed
         expr: >-
-          max by (app) (last_over_time(ekiden_app_backup_verification_duration_seconds[2m]))
-          and max by (app) (max_over_time(ekiden_app_backup_verification_status{status="failed"}[2m])) > 0
+          max by (app) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenDataBackupVerificationFailed",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: The test restore of a backup of {{ $labels.app }} failed after {{ $value | humanizeDuration }}.
+          summary: The test restore of a backup of {{ $labels.app }} failed.
           description: If its volume is lost, its recent backups may be unusable. The last verified backup is kept.
           runbook: ekiden runbook EkidenDataBackupVerificationFailed
 
       - alert: EkidenDataBackupUnverified
-        expr: max by (app) (max_over_time(ekiden_app_backup_verification_status{status="skipped"}[2m])) > 0
+        expr: >-
+          max by (app) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenDataBackupUnverified",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
         for: 30m
         labels: { severity: warning }
         annotations:
@@ -344,28 +378,47 @@ groups:
           runbook: ekiden runbook EkidenDataBackupUnverified
 
       - alert: EkidenReplicaOutOfSync
-        expr: max by (app) (last_over_time(ekiden_replicas_out_of_sync[2m])) > 0
+        expr: >-
+          max by (app) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenReplicaOutOfSync",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} of the replicas of {{ $labels.app }} are down or behind."
+          summary: A replica of {{ $labels.app }} is down or behind.
           description: Without a synchronous standby, the service cannot fail over.
           runbook: ekiden runbook EkidenReplicaOutOfSync
 
       - alert: EkidenVolumeNearlyFull
-        expr: max by (app, node) (max_over_time(ekiden_volume_used_bytes[2m]) / max_over_time(ekiden_volume_size_bytes[2m])) > 0.9
+        expr: >-
+          max by (app) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenVolumeNearlyFull",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: A volume of {{ $labels.app }} on {{ $labels.node }} uses {{ $value | humanizePercentage }} of its size.
+          summary: A volume of {{ $labels.app }} uses over 90% of its size.
           description: The size is not enforced, so the volume can take space that others count on.
           runbook: ekiden runbook EkidenVolumeNearlyFull
 
       - alert: EkidenVolumeDiskNearlyFull
-        expr: min by (node) (min_over_time(ekiden_volume_disk_free_bytes[2m]) / max_over_time(ekiden_volume_disk_bytes[2m])) < 0.1
+        expr: >-
+          max by (node) (label_replace(
+            max_over_time(ekiden_problem{alert="EkidenVolumeDiskNearlyFull",muted="false"}[1m]), "node", "$1", "subject", "(.*)"))
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: Only {{ $value | humanizePercentage }} of the volume disk of {{ $labels.node }} is free.
+          summary: Less than 10% of the volume disk of {{ $labels.node }} is free.
           description: Once it is full, every app with a volume on this node fails to write.
           runbook: ekiden runbook EkidenVolumeDiskNearlyFull
+
+  - name: ekiden-other-problems
+    rules:
+      - alert: EkidenProblem
+        # The severity is that of the problem.
+        expr: >-
+          max by (code, subject, severity) (
+            max_over_time(ekiden_problem{alert="EkidenProblem",muted="false",cause="",severity!="notice"}[1m]))
+        for: 2m
+        annotations:
+          summary: '{{ $labels.subject }} has the problem {{ $labels.code }}.'
+          description: Run `ekiden problem list` for its effects and fixes, and `ekiden explain {{ $labels.code }}` for its runbook.
+          runbook: ekiden runbook EkidenProblem

@@ -209,6 +209,8 @@ fn dashboard_queries_return_data_and_alerts_evaluate() {
     printed.insert("ekiden_agent_wal_archive_failing".to_owned());
     // Nor this, because no service is replicated.
     printed.insert("ekiden_replicas_out_of_sync".to_owned());
+    // Nor this, while the cluster has no problem.
+    printed.insert("ekiden_problem".to_owned());
     // Retry, because a new instance has no measurements yet.
     eventually("every referenced metric is exported", seconds(30), || {
         for address in members.iter().chain(&agents).chain(gateways.iter().map(|it| &it.1)) {
