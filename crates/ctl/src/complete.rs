@@ -42,6 +42,8 @@ enum ObjectKind {
     /// A preview environment, by its path below `/previews/`.
     Preview,
     Certificate,
+    ProblemCode,
+    ProblemSubject,
     Context,
     File,
 }
@@ -72,6 +74,8 @@ fn object_kind(path: &[String], arg: &Arg) -> Option<ObjectKind> {
         "node" | "host" => return Some(ObjectKind::Node),
         "deployment" => return Some(ObjectKind::Deployment),
         "instances" if !arg.is_positional() => return Some(ObjectKind::Task),
+        "code" => return Some(ObjectKind::ProblemCode),
+        "subject" => return Some(ObjectKind::ProblemSubject),
         "app" => return Some(ObjectKind::App),
         _ => {}
     }
@@ -150,6 +154,11 @@ async fn names(noun: ObjectKind) -> Result<Vec<String>> {
     let session = Session::new(&global, &mut io);
     let ids = |all: Vec<Named>| all.into_iter().map(|it| it.id).collect::<Vec<_>>();
     Ok(match noun {
+        ObjectKind::ProblemCode => wire::problem_kinds::Kind::ALL.iter().map(|kind| kind.code().to_owned()).collect(),
+        ObjectKind::ProblemSubject => {
+            let (list, _) = session.request::<v3::ProblemList>(Request::get("/v3/problems")).await?;
+            list.all().map(|problem| problem.subject.id.clone()).collect()
+        }
         ObjectKind::Certificate => {
             let (list, _) = session.request::<v3::CertificateList>(Request::get("/v3/certificates")).await?;
             list.certificates.into_iter().map(|it| it.name).collect()
