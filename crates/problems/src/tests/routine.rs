@@ -4,7 +4,8 @@ use super::{DB, WEB, causes};
 use crate::Tracker;
 use crate::testing::Scenario;
 use cluster::Command;
-use model::{CordonOptions, Health, NodeCondition, NodeId};
+use model::{CordonOptions, Health, NodeCondition, NodeId, SleepChange};
+use std::collections::BTreeSet;
 
 /// Lets the agents work at five seconds per step, and asserts that no problem needs attention meanwhile.
 #[track_caller]
@@ -47,6 +48,20 @@ fn an_announced_restart_a_drain_and_the_shutdown_after_it_raise_nothing() {
     finish_quietly(&mut cluster);
     cluster.lose(&node);
     finish_quietly(&mut cluster);
+}
+
+#[test]
+fn sleeping_and_waking_raise_nothing() {
+    let mut cluster = crate::testing::scenario(crate::Kind::GatewayDown);
+    cluster.seen.gateways.connected.insert(3, Vec::new());
+    let spec = cluster.app(WEB).current.spec.clone();
+    let apps = BTreeSet::from([spec.id.clone()]);
+    cluster.run(spec, &[("EKIDEN_AUTOSCALE_MIN", "0"), ("EKIDEN_AUTOSCALE_MAX", "2"), ("EKIDEN_AUTOSCALE_RPS", "9")]);
+    for change in [SleepChange::Sleep { environments: BTreeSet::new(), apps: apps.clone() }, SleepChange::Wake { apps }]
+    {
+        cluster.submit(Command::ChangeSleep { change });
+        finish_quietly(&mut cluster);
+    }
 }
 
 #[test]
