@@ -63,7 +63,7 @@ pub(crate) async fn renew_forever(
         if !reason.is_empty() && reason != last_reason {
             tracing::error!(reason, valid = %identity.validity(), "cannot renew the certificate");
         }
-        last_reason;
+        last_reason = reason;
     }
 }
 
