@@ -2,6 +2,7 @@
 //!
 //! Each is the simplest value of its kind, with Marathon's defaults. A test should set the values that it depends on.
 
+pub mod database;
 pub mod histories;
 
 pub use crate::state::operations::rule::hooks as conflicts;

@@ -1,6 +1,5 @@
 //! Replicated services: failovers, switchovers, and how they combine with deployments, volumes and restores.
 
-mod database;
 mod simulation;
 mod world;
 

@@ -1,8 +1,8 @@
 //! Random faults and operations. No acknowledged commit is lost, and the service recovers once the faults end.
 
-use super::database::Bug;
 use super::world::{DB, LEADER, NODES, World, replicated};
 use crate::support::*;
+use cluster::testing::database::Bug;
 use cluster::*;
 
 /// The faults and operations of one run.

@@ -3,12 +3,12 @@
 //! Clients write to every server that accepts writes, whatever the gateways say. Each tick checks that the primary and
 //! every synchronous standby have the acknowledged commits.
 
-use super::database::{Bug, Database};
 use crate::storage::volumes::database;
 use crate::support::*;
 use cluster::replication::{Monitor, Outcome, Probe};
 use cluster::state::format_version::FORMAT_VERSION;
 use cluster::state::replicas::running_instance;
+use cluster::testing::database::{Bug, Database};
 use cluster::*;
 use model::protocol::{ObservedState, PullResult, ReplicaStart};
 use std::collections::{BTreeMap, BTreeSet};

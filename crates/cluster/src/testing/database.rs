@@ -8,7 +8,7 @@ const SYSTEM: u64 = 7;
 
 /// A fault that the simulation must find.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Bug {
+pub enum Bug {
     /// A replica takes a delayed role of an earlier generation.
     TakesOldRole,
     /// A power cut undoes the last role.
@@ -25,12 +25,12 @@ pub(super) enum Bug {
 
 /// One replica.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Database {
-    pub(super) bug: Option<Bug>,
+pub struct Database {
+    pub bug: Option<Bug>,
     /// The commits on its disk. `None` until it has created or copied the database.
-    pub(super) wal: Option<Vec<u64>>,
+    pub wal: Option<Vec<u64>>,
     /// Its server fails every new connection, while the open ones go on.
-    pub(super) is_refusing: bool,
+    pub is_refusing: bool,
     /// The role in its volume, and the one before.
     role: Option<ReplicaRole>,
     previous_role: Option<ReplicaRole>,
@@ -48,11 +48,11 @@ pub(super) struct Database {
 const TIMEOUT_MS: u64 = 3_500;
 
 impl Database {
-    pub(super) fn new(bug: Option<Bug>) -> Self {
+    pub fn new(bug: Option<Bug>) -> Self {
         Self { bug, ..Self::default() }
     }
 
-    pub(super) fn store_role(&mut self, role: ReplicaRole) {
+    pub fn store_role(&mut self, role: ReplicaRole) {
         let is_later = self.role.as_ref().is_none_or(|stored| stored.generation <= role.generation);
         if (is_later || self.bug == Some(Bug::TakesOldRole)) && self.role.as_ref() != Some(&role) {
             self.previous_role = self.role.replace(role);
@@ -60,23 +60,23 @@ impl Database {
     }
 
     /// Ends its server. Waiting clients get no response.
-    pub(super) fn stop(&mut self) {
+    pub fn stop(&mut self) {
         (self.running, self.waiting, self.flushed, self.heard_at) = (None, Vec::new(), BTreeMap::new(), 0);
     }
 
-    pub(super) fn cut_power(&mut self) {
+    pub fn cut_power(&mut self) {
         self.stop();
         if self.bug == Some(Bug::RoleIsNotSynced) && self.previous_role.is_some() {
             self.role = self.previous_role.take();
         }
     }
 
-    pub(super) fn is_writable(&self) -> bool {
+    pub fn is_writable(&self) -> bool {
         self.running.as_ref().is_some_and(|(role, _)| role.duty == Duty::Primary)
     }
 
     /// Puts the stored role into effect. Returns the commits that this acknowledges.
-    pub(super) fn converge(&mut self) -> Vec<(usize, u64)> {
+    pub fn converge(&mut self) -> Vec<(usize, u64)> {
         let Some(role) = self.role.clone().filter(|_| !self.is_applied()) else { return Vec::new() };
         let mut released = Vec::new();
         if self.is_writable() && role.duty != Duty::Primary {
@@ -92,7 +92,7 @@ impl Database {
         released
     }
 
-    pub(super) fn commit(&mut self, id: u64) {
+    pub fn commit(&mut self, id: u64) {
         if let Some(wal) = self.wal.as_mut() {
             self.waiting.push(wal.len());
             wal.push(id);
@@ -100,7 +100,7 @@ impl Database {
     }
 
     /// Returns the commits that the awaited standbys have flushed, with their positions.
-    pub(super) fn acknowledge(&mut self) -> Vec<(usize, u64)> {
+    pub fn acknowledge(&mut self) -> Vec<(usize, u64)> {
         let Some((role, _)) = &self.running else { return Vec::new() };
         let flushed = role.awaited.iter().map(|name| self.flushed.get(name).map_or(0, |(position, _)| *position));
         let confirmed = if self.bug == Some(Bug::WaitsForAnyStandby) { flushed.max() } else { flushed.min() };
@@ -108,7 +108,7 @@ impl Database {
     }
 
     /// Lets a standby rewind to `primary` if necessary, and receive up to `limit` commits.
-    pub(super) fn stream_from(&mut self, primary: &mut Self, limit: usize, now: u64) {
+    pub fn stream_from(&mut self, primary: &mut Self, limit: usize, now: u64) {
         let Some((own, _)) = self.running.as_ref().filter(|(role, _)| role.duty == Duty::Standby) else { return };
         let has_slot = primary.running.as_ref().is_some_and(|(role, _)| role.standbys.contains(&own.name));
         let Some(source) = primary.wal.as_ref().filter(|_| has_slot) else { return };
@@ -121,7 +121,7 @@ impl Database {
         self.heard_at = now;
     }
 
-    pub(super) fn report(&self, now: u64) -> ReplicaReport {
+    pub fn report(&self, now: u64) -> ReplicaReport {
         let running = self.running.as_ref().filter(|(role, _)| role.duty != Duty::Stopped && self.wal.is_some());
         let server = running.filter(|_| !self.is_refusing).map(|(role, _)| {
             let connected = self.flushed.iter().filter(|(_, (_, at))| now - at < TIMEOUT_MS);
