@@ -19,6 +19,8 @@ mod volumes;
 
 pub use machine::{apply, by_wall_clock, view};
 
+use crate::sim::operations::seeds::Focus;
+use cluster::OperationKind as Kind;
 use std::cell::Cell;
 
 /// An injected bug.
@@ -212,6 +214,18 @@ pub enum Mutant {
     RunsJobsForSecrets,
     /// A preview's copies keep the hostnames of their originals.
     SharesHostnames,
+    /// A snapshot that lost its claims is listed as complete.
+    ListsVoidBackups,
+    /// A move does not copy what was written since its first pass.
+    SkipsLastCopy,
+    /// An import replaces the database between a migration and its rollout.
+    ImportsDuringRelease,
+    /// A deployment stops the instance that a dump is reading.
+    DeploysDuringDump,
+    /// The operation of a stored backup never ends.
+    NeverFinishesBackups,
+    /// No standby is promoted during a backup.
+    FailoverWaitsForBackup,
 }
 
 impl Mutant {
@@ -312,7 +326,26 @@ impl Mutant {
         (Self::ForgetsBaseGuards, &["previews"], 3),
         (Self::RunsJobsForSecrets, &["triggers"], 1),
         (Self::SharesHostnames, &["hostnames"], 1),
+        (Self::ListsVoidBackups, &["backups"], 1),
+        (Self::SkipsLastCopy, &["writes"], 1),
+        (Self::ImportsDuringRelease, &["schema"], 1),
+        (Self::DeploysDuringDump, &["interruptions"], 1),
+        (Self::NeverFinishesBackups, &["operations"], 1),
+        (Self::FailoverWaitsForBackup, &["operations"], 1),
     ];
+
+    /// The operations that show this bug, if it needs the workload of [`crate::sim::operations`].
+    pub const fn focus(self) -> Option<Focus> {
+        Some(match self {
+            Self::ListsVoidBackups => Focus::Pair((Kind::Snapshot, Kind::Start)),
+            Self::SkipsLastCopy => Focus::Pair((Kind::Move, Kind::Deploy)),
+            Self::ImportsDuringRelease => Focus::Unguarded((Kind::Release, Kind::Import)),
+            Self::DeploysDuringDump => Focus::Unguarded((Kind::Dump, Kind::Deploy)),
+            Self::NeverFinishesBackups => Focus::Pair((Kind::Dump, Kind::Move)),
+            Self::FailoverWaitsForBackup => Focus::Pair((Kind::Dump, Kind::Failover)),
+            _ => return None,
+        })
+    }
 
     /// Whether this bug shows only with the workload of [`crate::sim::stack`].
     pub const fn needs_stack(self) -> bool {

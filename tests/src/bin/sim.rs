@@ -8,6 +8,7 @@
 //!
 //! Exits with 0 if all invariants hold, 1 on a violation and 2 on a usage error.
 
+use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -83,6 +84,10 @@ fn run_seeds(first: u64, end_: u64, mutant: Option<Mutant>) -> ExitCode {
     let broken = verdicts.iter().filter(|it| it.violation.is_some()).count();
     let all: RunStats = verdicts.iter().map(|it| it.stats).sum();
     println!("{} runs, {broken} violated an invariant; {all}; {:.0} s", verdicts.len(), start.elapsed().as_secs_f64());
+    let pairs: BTreeSet<_> = verdicts.iter().flat_map(|verdict| &verdict.coverage.decided).collect();
+    if !pairs.is_empty() {
+        println!("{} pairs of operations met: {pairs:?}", pairs.len());
+    }
     if broken == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 

@@ -7,6 +7,7 @@ mod agreement;
 mod app_status;
 mod availability;
 mod backoff;
+mod backups;
 mod breaker;
 mod canaries;
 mod capacity;
@@ -23,29 +24,35 @@ mod hostnames;
 mod idempotency;
 mod identity;
 mod images;
+mod interruptions;
 mod lifecycle;
 mod linearizability;
 mod locks;
 mod migrations;
 mod missing_data;
 mod monotonicity;
+mod operations;
 mod pause;
 mod preconditions;
 mod previews;
 mod progress;
 mod pruning;
 mod residents;
+mod schema;
 mod service_data;
 mod triggers;
 mod uniqueness;
 mod update_limits;
 mod volumes;
+mod writes;
 
 pub(crate) use linearizability::read_app;
 
 use crate::histories;
 use crate::sim::docker::{SimDocker, SimDockerError};
 use crate::sim::machine::AppliedEntry;
+use crate::sim::operations::disks::Disks;
+use crate::sim::operations::store::Store;
 use cluster::{
     App, AppId, AppSpec, AppVersion, Applied, ClusterTime, Command, Instance, InstanceId, NodeId, Rejected, State,
     Volume,
@@ -197,6 +204,17 @@ pub enum SimEvent<'a> {
         node: &'a NodeId,
         /// The image.
         image: &'a str,
+    },
+    /// Containers have written, or an entry was committed, in a run that models the data.
+    Data {
+        /// The state after the last committed entry.
+        state: &'a State,
+        /// That entry, if it is the cause of this event.
+        taken: Option<&'a AppliedEntry>,
+        /// The contents of the volumes.
+        disks: &'a Disks,
+        /// The backups.
+        store: &'a Store,
     },
     /// Faults and requests have stopped. Emitted repeatedly until the cluster converges or time runs out.
     Quiescent {
@@ -351,6 +369,22 @@ impl Checks {
     pub(crate) fn for_services() -> Self {
         let checks: Vec<Box<dyn Check>> =
             vec![Box::<agreement::Agreement>::default(), Box::<service_data::ServiceData>::default()];
+        Self { checks, violation: None }
+    }
+
+    /// The checkers for the workload of [`crate::sim::operations`].
+    pub(crate) fn for_operations() -> Self {
+        let checks: Vec<Box<dyn Check>> = vec![
+            Box::<agreement::Agreement>::default(),
+            Box::<uniqueness::Uniqueness>::default(),
+            Box::<capacity::Capacity>::default(),
+            Box::<migrations::Migrations>::default(),
+            Box::<operations::Operations>::default(),
+            Box::<writes::Writes>::default(),
+            Box::<backups::Backups>::default(),
+            Box::<schema::Schema>::default(),
+            Box::<interruptions::Interruptions>::default(),
+        ];
         Self { checks, violation: None }
     }
 

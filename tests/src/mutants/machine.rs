@@ -8,7 +8,9 @@ use super::edits::{
 use super::{BROKEN_SERVER, MEMBER, Mutant, PLANTED, volumes};
 use crate::sim::EPOCH;
 use crate::sim::stack::{RESTRICTED, YEARLY};
-use cluster::{Applied, ClusterTime, Command, Entry, Expect, Principal, Rejected, State, Step, Timestamp};
+use cluster::{
+    Applied, ClusterTime, Command, Entry, Expect, Principal, Rejected, State, Step, Timestamp, VolumeChange,
+};
 
 /// Calls `State::apply`, altered by the injected bug if there is one.
 pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
@@ -333,6 +335,10 @@ fn alter_command(command: &mut Command, state: &State) {
         (Some(Mutant::RunsJobsForSecrets), command @ Command::SetSecret { restart: true, .. }) => {
             *command = Command::RestartApp { app: cluster::AppId::parse(YEARLY).expect("a valid id"), force: true };
         }
+        (
+            Some(Mutant::FailoverWaitsForBackup),
+            Command::ChangeVolumes { change: VolumeChange::StepReplication { generation, .. } },
+        ) if state.agent_operations().next().is_some() => *generation = 0,
         (Some(Mutant::HalfAnOrder), Command::PutApps { apps, .. }) => apps.truncate(1),
         _ => {}
     }

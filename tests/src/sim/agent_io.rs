@@ -117,6 +117,9 @@ impl World {
         {
             self.make_volume(n, reservation);
         }
+        if let (AgentIo::Create { order, .. }, Some(operations)) = (&errand, &mut self.operations) {
+            operations.disks.mount(n, order);
+        }
         let node = &self.nodes[n];
         let (ms, timeout) = match (node.engine.daemon, &errand) {
             (_, AgentIo::Probe { .. } | AgentIo::CheckReadiness { .. } | AgentIo::Destroy { .. }) => {
@@ -141,6 +144,13 @@ impl World {
         }
         if let AgentIo::CheckReadiness { .. } | AgentIo::Destroy { .. } = errand {
             return self.finish_local_io(n, incarnation, &errand);
+        }
+        if self.operations.as_ref().is_some_and(|operations| operations.delays_request(&errand)) {
+            // A request that its agent no longer waits for is dropped.
+            if self.nodes[n].incarnation == incarnation {
+                self.after(super::operations::TICK_MS, Event::Docker { node: n, incarnation, errand, timeout });
+            }
+            return;
         }
         let request = self.request_of(n, &errand);
         let response = match self.daemon(n) {
@@ -339,10 +349,15 @@ impl World {
         let missed = !self.faults_stopped && self.rng.chance(self.options.missed_probes);
         let containers = &self.nodes[n].engine.containers;
         let of_instance = containers.values().find(|it| it.instance == instance && it.phase == Phase::Running);
+        let is_delayed = self
+            .operations
+            .as_ref()
+            .zip(of_instance)
+            .is_some_and(|(operations, container)| operations.is_unhealthy(instance, container.started_at));
         match of_instance {
             None => ProbeOutcome::Refused("connection refused".to_owned()),
             Some(_) if mutants::is_injected(Mutant::BelievesEveryProbe) => ProbeOutcome::Success,
-            Some(it) if !it.is_healthy(self.now) => ProbeOutcome::Failure("returned 503".to_owned()),
+            Some(it) if is_delayed || !it.is_healthy(self.now) => ProbeOutcome::Failure("returned 503".to_owned()),
             Some(_) if wrong => ProbeOutcome::Failure("returned 404".to_owned()),
             Some(_) if missed || self.now > ends_at => ProbeOutcome::Failure("timed out".to_owned()),
             Some(_) => ProbeOutcome::Success,
@@ -357,6 +372,9 @@ impl World {
     }
 
     fn destroy_volume(&mut self, n: usize, reservation: InstanceId) {
+        if let Some(operations) = &mut self.operations {
+            operations.disks.destroy(reservation);
+        }
         if self.nodes[n].engine.volumes.remove(&reservation) {
             self.report_volume(n, DockerAction::DestroyedVolume(reservation));
         }
@@ -437,7 +455,7 @@ impl World {
     }
 
     /// Schedules a Docker exit event. Sometimes it is only a generic event, or is lost.
-    fn died(&mut self, n: usize, instance: InstanceId, code: i64, out_of_memory: bool) {
+    pub(super) fn died(&mut self, n: usize, instance: InstanceId, code: i64, out_of_memory: bool) {
         if self.rng.chance(300) {
             return self.hint(n, instance);
         }

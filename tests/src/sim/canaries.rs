@@ -63,6 +63,7 @@ pub struct Outcome {
 
 /// The gateways' traffic and the leader's judge.
 pub(super) struct Driver {
+    app: AppId,
     profile: Profile,
     requests_per_s: u64,
     /// The judge, with the server and incarnation that it runs on.
@@ -77,7 +78,7 @@ pub fn simulate(seed: u64, scenario: Scenario) -> Outcome {
     let mut rng = Rng::new(seed);
     let options = Options::calm(&mut rng, START_MS + scenario.limit_ms);
     let mut world = World::new(rng, options, false);
-    world.judge_canaries(scenario.profile, scenario.requests_per_s);
+    world.judge_canaries(app_id(), scenario.profile, scenario.requests_per_s);
     // Disable the random workload.
     world.clients[0].pending = Some((String::new(), u64::MAX));
     for (at, build, regression) in [(12_000, 1, None), (START_MS, 2, scenario.regression)] {
@@ -144,8 +145,9 @@ pub fn command(state: &State, rng: &mut Rng) -> Command {
 
 impl World {
     /// Starts the traffic, the judge and the checks of canaries.
-    pub(super) fn judge_canaries(&mut self, profile: Profile, requests_per_s: u64) {
-        self.canaries = Some(Driver { profile, requests_per_s, judge: None, first_request_ms: None, submitted: 0 });
+    pub(super) fn judge_canaries(&mut self, app: AppId, profile: Profile, requests_per_s: u64) {
+        self.canaries =
+            Some(Driver { app, profile, requests_per_s, judge: None, first_request_ms: None, submitted: 0 });
         self.checks.add_canaries();
         self.after(REPORT_MS, Event::GatewayReport);
     }
@@ -160,7 +162,9 @@ impl World {
         let Some(term @ (leader, _)) = term else { return };
         let server = &self.servers[&leader];
         let (Some(state), Some(now)) = (server.state().cloned(), server.moment(self.now)) else { return };
-        let traffic = driver.traffic(&state, self.now, &mut self.rng).map(|it| (app_id(), vec![it]));
+        let traffic = driver.traffic(&state, self.now, &mut self.rng);
+        let is_starved = self.operations.as_ref().is_some_and(|operations| operations.starves_canary());
+        let traffic = traffic.filter(|_| !is_starved).map(|traffic| (driver.app.clone(), vec![traffic]));
         let (_, judge) = driver.judge.get_or_insert_with(|| (term, Judge::default()));
         let mut commands = judge.evaluate(&state, &BTreeMap::from_iter(traffic), now, Timestamp(EPOCH + self.now));
         driver.submitted += commands.len() as u64;
@@ -182,7 +186,7 @@ impl World {
 impl Driver {
     /// Returns the report of a gateway that follows the routing table.
     fn traffic(&mut self, state: &State, now_ms: u64, rng: &mut Rng) -> Option<CanaryTraffic> {
-        let app = state.live_app(&app_id())?;
+        let app = state.live_app(&self.app)?;
         let split = routing_table::service(state, app).canary.filter(|it| it.percent > 0)?;
         let regression =
             |version| Regression::parse(app.versions.get(&version)?.spec.run.env.get(REGRESSION_VARIABLE)?);
@@ -197,7 +201,7 @@ impl Driver {
     }
 }
 
-fn app_id() -> AppId {
+pub(super) fn app_id() -> AppId {
     AppId::parse("/web").expect("a valid id")
 }
 

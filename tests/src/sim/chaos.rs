@@ -128,15 +128,19 @@ impl World {
             }
             Fault::Container => self.inject_container_fault(node),
             Fault::Node => {
-                self.log(format_args!("n{node} is off"));
-                self.stop_agent(node);
-                self.nodes[node].engine.power_off();
-                self.nodes[node].off = true;
+                self.power_off(node);
                 let ms = self.random_duration(2_000, 30_000);
                 self.after(ms, Event::Undo(Recovery::Node(node)));
             }
             Fault::Clock => self.set_clocks(member),
         }
+    }
+
+    pub(super) fn power_off(&mut self, node: usize) {
+        self.log(format_args!("n{node} is off"));
+        self.stop_agent(node);
+        self.nodes[node].engine.power_off();
+        self.nodes[node].off = true;
     }
 
     /// Rejects new connections until the certificate is replaced. Open connections continue.

@@ -13,6 +13,7 @@
 //! | [`autoscale`] | a separate scenario for autoscaling |
 //! | [`canaries`] | a scenario and a workload for canary releases |
 //! | [`stack`] | the workload with release commands, jobs and previews |
+//! | [`operations`] | the workload with overlapping operations, and a model of the data |
 //! | [`trace`] | the trace and its hash |
 
 pub mod autoscale;
@@ -26,6 +27,7 @@ pub mod jobs;
 pub mod machine;
 mod membership;
 pub mod network;
+pub mod operations;
 pub mod rng;
 pub mod stack;
 pub mod time_scale;

@@ -433,6 +433,9 @@ impl World {
             let since = self.now.saturating_sub(WALL_CLOCK_TOLERANCE_MS * self.options.time_scale.factor);
             let wall = right.then_some(EPOCH + since..=EPOCH + self.now + WALL_CLOCK_TOLERANCE_MS);
             self.observe(&SimEvent::Applied { member: id, first, taken: &taken, lived_ms: self.now, wall });
+            if first {
+                self.follow_operations(&taken);
+            }
             if first && taken.result.is_ok() {
                 self.report_node_loss(&taken.entry.command);
             }

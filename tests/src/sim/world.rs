@@ -8,6 +8,8 @@ use super::identity::Copied;
 use super::leader::ReadRequest;
 use super::network::{Host, Network};
 use super::nodes::SimNode;
+use super::operations::seeds::Focus;
+use super::operations::{self, Coverage};
 use super::rng::Rng;
 use super::servers::SimServer;
 use super::stack;
@@ -43,6 +45,8 @@ pub struct World {
     pub(super) workload: fn(&cluster::State, &mut Rng) -> Command,
     /// The traffic and the judge, in runs with canary releases.
     pub(super) canaries: Option<canaries::Driver>,
+    /// The data and the leader's tasks, in runs with overlapping operations.
+    pub(super) operations: Option<Box<operations::Driver>>,
     pub(super) faults_stopped: bool,
     /// Since when all wall clocks have been correct.
     pub(super) clocks_right_since: Option<u64>,
@@ -93,6 +97,8 @@ pub(super) enum Event {
     Read { member: u64, reading: ReadRequest },
     Response { client: usize, name: String, outcome: Box<ClientOutcome> },
     GatewayReport,
+    Operations,
+    Decision(Box<Command>),
     Fault(Fault),
     Undo(Recovery),
 }
@@ -198,10 +204,20 @@ pub struct RunResult {
     pub trace: Vec<String>,
     /// Its statistics.
     pub stats: RunStats,
+    /// The operations that met, in the workload of [`operations`].
+    pub coverage: Coverage,
 }
 
 /// Runs one seed, optionally with an injected bug.
 pub fn simulate(seed: u64, mutant: Option<Mutant>, keep_trace: bool) -> RunResult {
+    if let Some(focus) = mutant.and_then(Mutant::focus).or(Focus::of(seed)) {
+        mutants::inject(mutant);
+        let mut rng = Focus::rng(seed);
+        let options = focus.options(&mut rng);
+        let mut world = World::new(rng, options, keep_trace);
+        let coverage = world.run_operations(focus);
+        return finish(seed, &world, coverage);
+    }
     let mut rng = Rng::new(seed);
     let mut options = Options::draw(&mut rng);
     if seed >= FIRST_LONG_SEED {
@@ -228,9 +244,13 @@ fn simulate_with(seed: u64, rng: Rng, options: Options, mutant: Option<Mutant>, 
     }
     if canaries::SEEDS.contains(&seed) || mutant == Some(Mutant::SwapsCanaryVersions) {
         world.workload = canaries::command;
-        world.judge_canaries(Profile::Steady, 3_000);
+        world.judge_canaries(canaries::app_id(), Profile::Steady, 3_000);
     }
     world.run();
+    finish(seed, &world, Coverage::default())
+}
+
+fn finish(seed: u64, world: &World, coverage: Coverage) -> RunResult {
     mutants::inject(None);
     RunResult {
         seed,
@@ -238,6 +258,7 @@ fn simulate_with(seed: u64, rng: Rng, options: Options, mutant: Option<Mutant>, 
         hash: world.trace.hash(),
         trace: world.trace.lines().to_vec(),
         stats: RunStats { simulated_ms: world.now, ..world.stats },
+        coverage,
     }
 }
 
@@ -260,6 +281,7 @@ impl World {
             checks: Checks::new(),
             workload: super::client::next_command,
             canaries: None,
+            operations: None,
             faults_stopped: false,
             clocks_right_since: Some(0),
             stamped_wrongly: 0,
@@ -283,7 +305,7 @@ impl World {
         world
     }
 
-    fn run(&mut self) {
+    pub(super) fn run(&mut self) {
         let end = self.options.storm_ms + self.options.settle_ms;
         let look_ms = self.options.time_scale.check_ms;
         let mut next_look = self.options.storm_ms + 5_000;
@@ -361,6 +383,8 @@ impl World {
             Event::Read { member, reading } => self.handle_read(member, reading),
             Event::Response { client, name, outcome } => self.user_receives(client, &name, &outcome),
             Event::GatewayReport => self.report_traffic(),
+            Event::Operations => self.tick_operations(),
+            Event::Decision(command) => self.submit_decision(&command),
             Event::Fault(fault) => self.fault(fault),
             Event::Undo(undo) => self.undo(undo),
         }

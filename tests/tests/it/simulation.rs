@@ -2,10 +2,12 @@
 
 mod canaries;
 mod injected_bugs;
+mod operations;
 
 use cluster::RunOutcome;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use tests::mutants::Mutant;
+use tests::sim::operations::seeds::Focus;
 use tests::sim::time_scale::FIRST_LONG_SEED;
 use tests::sim::world::{RunResult, RunStats, simulate};
 use tests::sim::{autoscale, jobs};
@@ -51,7 +53,8 @@ fn violations(results: &[RunResult]) -> Vec<String> {
 /// The short simulation of `make test`. The suite `simulation` runs many more seeds of each workload.
 #[test]
 fn every_workload_keeps_the_invariants_in_its_first_runs() {
-    let workloads = [tests::sim::stack::SEEDS, tests::sim::directories::SEEDS, tests::sim::canaries::SEEDS];
+    let workloads =
+        [tests::sim::stack::SEEDS, tests::sim::directories::SEEDS, tests::sim::canaries::SEEDS, Focus::Mixed.seeds()];
     let seeds: Vec<u64> = (1..=10).chain(workloads.into_iter().flat_map(|seeds| seeds.take(3))).collect();
     let results = for_each(&seeds, |seed| simulate(*seed, None, false));
     let failures = violations(&results);
@@ -158,7 +161,7 @@ fn regression_seeds_pass() {
 
 #[test]
 fn runs_are_deterministic() {
-    for seed in [2, 5, 8] {
+    for seed in [2, 5, 8, Focus::Mixed.seeds().start] {
         let (first, second) = (simulate(seed, None, false), simulate(seed, None, true));
         assert_eq!((first.hash, first.stats), (second.hash, second.stats), "seed {seed}");
         assert!(second.trace.len() > 100, "the trace of seed {seed} is too short");
@@ -201,6 +204,11 @@ fn every_checker_has_an_injected_bug() {
         "previews",
         "images",
         "canaries",
+        "writes",
+        "backups",
+        "schema",
+        "interruptions",
+        "operations",
     ];
     for checker in checkers {
         assert!(Mutant::ALL.iter().any(|it| it.1.first() == Some(&checker)), "{checker} has no injected bug");
