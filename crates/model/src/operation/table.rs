@@ -129,8 +129,13 @@ pub const fn can_meet(holder: OperationKind, newcomer: OperationKind) -> bool {
         (Start, _) => newcomer.is_backup(),
         (_, Start | Job) => holder.is_backup(),
         (Job, _) => matches!(newcomer, Move | Sleep),
-        (Verification, Verification | Drain) | (Dump, Drain) | (Canary, Rotation) => true,
-        (Verification | Drain, _) | (_, Verification | Drain) | (Sleep, Sleep | Dump) | (Wake, Wake) => false,
+        (Verification | Drain, Verification) | (Verification | Dump, Drain) | (Canary, Rotation) => true,
+        // A switchover needs a serving primary and a wake-up a sleeping app, and either state ends a failover.
+        (Verification | Drain, _)
+        | (_, Verification | Drain)
+        | (Sleep, Sleep)
+        | (Wake, Wake)
+        | (Failover, Switchover | Wake) => false,
         (Canary | Release, other) | (other, Canary | Release) => {
             matches!(other, Import | Restore | Move | Snapshot | Dump | Switchover | Failover)
         }
