@@ -19,7 +19,8 @@ pub(super) async fn list(api: &Api, request: &Request) -> Result<Response, Error
     if request.query.flag("refresh", false)? && scope.is_root() {
         api.problems.refresh(api.server_query()).await;
     }
-    ok(&api.problems.list(Freshness::Linearizable).await?.about(&scope, &path))
+    let list = api.problems.list(Freshness::Linearizable).await?;
+    if scope.is_root() && path.is_root() { ok(list.whole()) } else { ok(&list.about(&scope, &path)) }
 }
 
 /// `POST /v3/problems/mutes`

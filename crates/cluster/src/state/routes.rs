@@ -187,6 +187,16 @@ impl State {
     /// Returns why routes that an app declares are not served, or not as declared. Only an edge makes marathon-lb's
     /// labels a problem, unless `before_edge` asks for what would be one.
     pub fn route_problems(&self, app: &App, before_edge: bool) -> Vec<String> {
+        self.route_problems_with_hint(app, before_edge, || self.approval_hint())
+    }
+
+    /// Like [`Self::route_problems`], for callers that visit all apps and compute [`Self::approval_hint`] only once.
+    pub fn route_problems_with_hint(
+        &self,
+        app: &App,
+        before_edge: bool,
+        approval_hint: impl FnOnce() -> Option<String>,
+    ) -> Vec<String> {
         let Some(spec) = app.desired() else { return Vec::new() };
         let own = ingress(spec);
         let warnings = marathon_lb(spec, &self.settings.haproxy_groups).warnings;
@@ -207,7 +217,7 @@ impl State {
         problems.extend(self.option_problems(app, applies));
         if let Some(route) = own.routes.first().filter(|_| !has_edge) {
             let name = route.name();
-            problems.push(match self.approval_hint() {
+            problems.push(match approval_hint() {
                 Some(hint) => format!("route {name} has no approved edge, because {hint}"),
                 None => format!(
                     "no edge gateway serves route {name}: run `ekiden gateway` with `edge = true` on a node, unless \

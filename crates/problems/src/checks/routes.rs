@@ -35,6 +35,7 @@ pub(super) fn check(input: Input<'_>, found: &mut Findings) {
         }
     }
     let (has_edge, mut n_routes) = (state.has_edge(), 0);
+    let approval_hint = unapproved.and_then(|_| state.approval_hint());
     for app in state.apps().filter(|app| !app.removing) {
         let (id, n_own) = (&app.id, state.served_routes(&app.id).count());
         n_routes += n_own;
@@ -44,7 +45,7 @@ pub(super) fn check(input: Input<'_>, found: &mut Findings) {
             let problem = Problem::new(Kind::RouteImpaired, id, message).fix(Fix::inspect("ekiden route gateways"));
             found.add(while_restarting(node, problem).caused_by(Kind::GatewayDown, node.id()));
         }
-        for message in state.route_problems(app, false) {
+        for message in state.route_problems_with_hint(app, false, || approval_hint.clone()) {
             found.add(match unapproved {
                 _ if has_edge => not_served(id, &message),
                 Some(edge) => not_served(id, &message).caused_by(Kind::EdgeUnapproved, edge),
