@@ -9,6 +9,7 @@ use cluster::{
 };
 use identity::{Ca, Identity, Role, Stream, Subject};
 use link::{Greeting, Link};
+use model::outcomes::{AgentOutcomes, StoreOutcome};
 use model::protocol::{
     AgentQuery, Assignment, FromAgent, InstanceUsage, Observation, PROTOCOL, StatsResponse, ToAgent, Usage,
 };
@@ -22,6 +23,8 @@ use tokio::time::timeout;
 const GIB: u64 = 1 << 30;
 /// How long to wait for a server's welcome message.
 const WELCOME_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often a real agent repeats the unchanged results of its probes.
+const OUTCOMES_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Connected agents. Dropping this disconnects them.
 pub(crate) struct Agents {
@@ -233,14 +236,19 @@ async fn send_usage(route: Route, ticket: u64, usage: Vec<InstanceUsage>, seen: 
 async fn serve(link: Link<Stream>, alive_every: Duration, route: Route, seen: Arc<AgentCounters>) -> Result<()> {
     let (mut sender, mut receiver) = link.split();
     let mut alive = tokio::time::interval(alive_every);
+    let mut outcomes_due = tokio::time::Instant::now();
     let (mut sequence, mut obeyed, mut waits) = (0, 0, false);
     let mut pending: BTreeMap<InstanceId, Observation> = BTreeMap::new();
     let mut running = RunningInstances { instances: BTreeMap::new(), is_settled: false, seen: Arc::clone(&seen) };
     loop {
         let frame = tokio::select! {
             frame = receiver.receive_encoded() => frame?.bytes,
-            _ = alive.tick() => {
-                sender.send(&FromAgent::Heartbeat { generation: obeyed, time: Some(SystemTime::now().into()), outcomes: None }).await?;
+            now = alive.tick() => {
+                let outcomes = (now >= outcomes_due).then(passed_probes).map(Box::new);
+                if outcomes.is_some() {
+                    outcomes_due = now + OUTCOMES_INTERVAL;
+                }
+                sender.send(&FromAgent::Heartbeat { generation: obeyed, time: Some(SystemTime::now().into()), outcomes }).await?;
                 continue;
             }
         };
@@ -279,6 +287,11 @@ async fn serve(link: Link<Stream>, alive_every: Duration, route: Route, seen: Ar
             sender.send(&FromAgent::Report { sequence, observations, destroyed: Vec::new() }).await?;
         }
     }
+}
+
+fn passed_probes() -> AgentOutcomes {
+    let store = Some(StoreOutcome { url: "s3://backups/ekiden".to_owned(), error: None });
+    AgentOutcomes { disks: Some(Vec::new()), databases: Some(Vec::new()), store }
 }
 
 fn observe(assignment: &Assignment, time: Timestamp) -> Observation {

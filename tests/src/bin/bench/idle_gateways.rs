@@ -9,6 +9,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use identity::{Identity, Stream};
 use link::{Greeting, Link, Receiver, Sender};
 use model::gateway::{FromGateway, GATEWAY_PROTOCOL, GATEWAY_TICKET, GatewayInfo, Logouts, Table, ToGateway};
+use model::outcomes::GatewayOutcomes;
 use std::time::Duration;
 use tokio::task::JoinSet;
 
@@ -94,7 +95,8 @@ async fn serve(mut sender: Sender<Stream>, mut receiver: Receiver<Stream>) -> Re
                 None => continue,
             },
             _ = reports.tick() => {
-                FromGateway::Report { traffic: Vec::new(), problems: Vec::new(), closed_ports: Vec::new(), logouts: Logouts::default(), outcomes: None }
+                let outcomes = Some(GatewayOutcomes::default());
+                FromGateway::Report { traffic: Vec::new(), problems: Vec::new(), closed_ports: Vec::new(), logouts: Logouts::default(), outcomes }
             }
         };
         sender.send(&response).await?;

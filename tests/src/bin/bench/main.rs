@@ -28,6 +28,7 @@ mod idle_gateways;
 mod load;
 mod logs;
 mod plan;
+mod problem_list;
 mod process;
 mod report;
 mod routing_table;
@@ -47,7 +48,7 @@ use tokio::signal::unix::{SignalKind, signal};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The sections, in document order. `gateway` must be last, because it replaces the process.
-const SECTIONS: [(&str, &str); 15] = [
+const SECTIONS: [(&str, &str); 16] = [
     ("plan", PLAN_TITLE),
     ("containers", containers::TITLE),
     ("commands", commands::TITLE),
@@ -56,6 +57,7 @@ const SECTIONS: [(&str, &str); 15] = [
     ("directories", directories::TITLE),
     ("events", events::TITLE),
     ("agents", fleet::TITLE),
+    ("problems", problem_list::TITLE),
     ("routing-table", routing_table::TITLE),
     ("consolidation", consolidation::TITLE),
     ("data", data::TITLE),
@@ -188,6 +190,7 @@ async fn run(wanted: &[String], quick: bool, is_isolated: bool) -> Result<()> {
             "directories" => directories::run(&mut table, &scratch, scale).await?,
             "events" => events::run(&mut table, &scratch, scale).await?,
             "agents" => fleet::run(&mut table, &scratch, scale).await?,
+            "problems" => problem_list::run(&mut table, &scratch, scale).await?,
             "routing-table" => routing_table::run(&mut table, &scratch, scale).await?,
             "consolidation" => consolidation::run(&mut table, &scratch, scale).await?,
             "data" => data::run(&mut table, &scratch, scale).await?,
