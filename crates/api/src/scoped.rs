@@ -12,6 +12,7 @@ use control::{
     OpenBreaker, SubmitError,
 };
 use futures::StreamExt;
+use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream};
 use model::protocol::{
     AppLogSource, DataQuery, DataResponse, ExecQuery, ImageResponse, LogQuery, LogResponse, LoggedLine, OrphanResponse,
@@ -304,14 +305,14 @@ impl Agents for Scoped {
         self.data(node, query)
     }
 
-    async fn cluster_state(&self, freshness: Freshness) -> Option<Arc<State>> {
-        self.view(freshness).await.ok()
+    fn cluster_state(&self, freshness: Freshness) -> BoxFuture<'_, Option<Arc<State>>> {
+        Box::pin(async move { self.view(freshness).await.ok() })
     }
 }
 
 impl background::backup_operations::Coordinator for Scoped {
-    async fn propose(&self, principal: Principal, command: Command) -> Result<Applied, SubmitError> {
-        self.submit(principal, command).await
+    fn propose(&self, principal: Principal, command: Command) -> BoxFuture<'_, Result<Applied, SubmitError>> {
+        self.inner.submit(principal, command)
     }
 }
 

@@ -4,6 +4,7 @@ use cluster::backups::progress;
 use cluster::recovery::BackupSearch;
 use cluster::{DataSnapshot, NodeDescription, NodeId, PathId, State};
 use control::{ControlPlane, Freshness};
+use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use futures::{StreamExt, stream};
 use model::protocol::{
@@ -26,8 +27,8 @@ pub trait Agents: Sync {
     fn query_data(&self, node: &NodeId, query: DataQuery) -> BoxStream<'static, DataResponse>;
 
     /// Returns the state whose operations decide which listed snapshots count as finished.
-    fn cluster_state(&self, _freshness: Freshness) -> impl Future<Output = Option<Arc<State>>> + Send {
-        std::future::ready(None)
+    fn cluster_state(&self, _freshness: Freshness) -> BoxFuture<'_, Option<Arc<State>>> {
+        Box::pin(std::future::ready(None))
     }
 }
 
@@ -40,8 +41,8 @@ impl Agents for Arc<dyn ControlPlane> {
         self.data(node, query)
     }
 
-    async fn cluster_state(&self, freshness: Freshness) -> Option<Arc<State>> {
-        self.view(freshness).await.ok()
+    fn cluster_state(&self, freshness: Freshness) -> BoxFuture<'_, Option<Arc<State>>> {
+        Box::pin(async move { self.view(freshness).await.ok() })
     }
 }
 

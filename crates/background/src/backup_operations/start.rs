@@ -5,22 +5,19 @@ use cluster::backups::{self, progress};
 use cluster::state::format_version::OPERATIONS;
 use cluster::{AppId, Applied, Command, NodeId, Operation, OperationId, Principal, State};
 use control::{ControlPlane, Freshness, SubmitError};
+use futures::future::BoxFuture;
 use model::operation::{BackupRequest, OperationChange, OperationFailure, OperationOutcome, VerificationRequest};
 use model::protocol::{DataQuery, TakeSnapshotRequest, VerifyRequest};
 use std::sync::Arc;
 
 /// A way to reach both the agents and the log.
 pub trait Coordinator: Agents {
-    fn propose(
-        &self,
-        principal: Principal,
-        command: Command,
-    ) -> impl Future<Output = Result<Applied, SubmitError>> + Send;
+    fn propose(&self, principal: Principal, command: Command) -> BoxFuture<'_, Result<Applied, SubmitError>>;
 }
 
 impl Coordinator for Arc<dyn ControlPlane> {
-    async fn propose(&self, principal: Principal, command: Command) -> Result<Applied, SubmitError> {
-        self.submit(principal, command).await
+    fn propose(&self, principal: Principal, command: Command) -> BoxFuture<'_, Result<Applied, SubmitError>> {
+        self.submit(principal, command)
     }
 }
 
