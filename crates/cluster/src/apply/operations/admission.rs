@@ -112,7 +112,7 @@ impl Applier<'_> {
     fn start_queued_work(&mut self, operation: &mut Operation) -> Result<(), OperationFailure> {
         match (&mut operation.work, &operation.subject) {
             (Work::Backup(backup), _) => {
-                backup.source = Some(self.choose_backup_source(operation.kind, &backup.request)?)
+                backup.source = Some(self.choose_backup_source(operation.kind, &backup.request)?);
             }
             (Work::QueuedImport { source, options }, Subject::App(app)) => {
                 self.load_import(app, source.clone(), *options).map_err(|_| OperationFailure::NoLongerPossible)?;

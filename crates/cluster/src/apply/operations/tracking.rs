@@ -27,7 +27,7 @@ impl Applier<'_> {
                     self.end_finished(self.state.operations_in(deployment.id).cloned().collect());
                 }
                 Event::SleepChanged { app, phase: Some(SleepPhase::Asleep) } => {
-                    self.track(Kind::Sleep, &app, Work::Subject)
+                    self.track(Kind::Sleep, &app, Work::Subject);
                 }
                 Event::PrimaryChanged { app, .. } => self.track_promotion(&app),
                 Event::InstanceLaunched { instance } => self.admit_launch(&instance),
