@@ -69,8 +69,11 @@ fn compare_views(kind: Kind, cluster: &Cluster) -> ClusterProblem {
     assert_eq!(identities(&cli(&["status"])["attention"], "id"), attention, "{kind:?}: status");
     let status = run_cli(cluster, &["status"]);
     let text = status.out + &status.err;
-    for cause in &list.problems {
-        assert!(!cause.needs_attention() || text.contains(&cause.message), "{kind:?}: {}:\n{text}", cause.key);
+    for problem in list.all().filter(|problem| problem.needs_attention()) {
+        // The subject has its own column, so a row omits it from the start of the message.
+        let (subject, ending) = (&problem.subject.id, problem.message.splitn(3, ' ').last().unwrap());
+        let has_row = text.lines().any(|row| row.contains(subject) && row.contains(ending));
+        assert!(has_row, "{kind:?}: {}:\n{text}", problem.key);
     }
     let is_all_well = attention.is_empty() && list.not_checked.is_empty();
     assert!(is_all_well || !text.contains("Nothing needs attention"), "{kind:?}:\n{text}");
