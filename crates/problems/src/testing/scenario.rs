@@ -204,8 +204,9 @@ impl Scenario {
     fn apply(&mut self, command: Command) {
         self.now = self.now.plus_ms(1);
         let (index, time) = (self.state.index() + 1, START.plus_ms(self.now.0));
-        let entry = Entry { index, time, moment: self.now, principal: Principal::Leader, command: command.clone() };
-        self.state.apply(entry).unwrap_or_else(|rejected| panic!("{rejected}: {command:?}"));
+        let entry = Entry { index, time, moment: self.now, principal: Principal::Leader, command };
+        let described = format!("{:?}", entry.command);
+        self.state.apply(entry).unwrap_or_else(|rejected| panic!("{rejected}: {described}"));
     }
 
     fn plan(&mut self) {

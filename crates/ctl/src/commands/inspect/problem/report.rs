@@ -30,7 +30,7 @@ pub(crate) async fn fetch_optional(session: &Session<'_>, path: &str, refresh: b
 
 /// Like [`fetch`], for commands whose other output is useful without the list.
 pub(crate) async fn fetch_or_unchecked(session: &Session<'_>, path: &str) -> ProblemList {
-    fetch(session, path).await.unwrap_or_else(|error| unchecked(error.message))
+    fetch(session, path).await.unwrap_or_else(|error| unchecked(error.message.into()))
 }
 
 /// Lists the statuses and recovery steps that an older server reports, so that scripts still see a failing app.
