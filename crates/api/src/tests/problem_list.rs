@@ -1,6 +1,8 @@
 //! `/v3/problems`: freshness, scopes, mutes and the metric.
 
 use super::harness::{TestApi, app};
+use super::transport::server::TestServer;
+use crate::server::Limits;
 use cluster::{Command, MutedProblem, NodeId, PathId, Principal, Rejected, Role, TokenOptions};
 use serde_json::{Value, json};
 
@@ -22,6 +24,12 @@ async fn outage() -> TestApi {
 
 fn mute(code: &str, subject: &str) -> Value {
     json!({ "code": code, "subject": subject, "reason": "repair", "for": "2h" })
+}
+
+fn add_token(api: &TestApi, name: &str, role: Role, scope: &str) {
+    let (sum, name, scope) = (control::truncated_sha256(name), name.to_owned(), PathId::parse(scope).unwrap());
+    let options = TokenOptions { sum, name, role, scope, for_ms: None, replaces: false, is_oidc_session: false };
+    api.fake.apply(Principal::Leader, Command::AddToken { options }).unwrap();
 }
 
 async fn send(api: &TestApi, token: &str, line: &str, body: &Value) -> (u16, String) {
@@ -67,9 +75,7 @@ async fn a_token_sees_and_mutes_only_within_its_scope_and_role() {
     let api = outage().await;
     for (name, role, scope) in [("admin", Role::Admin, "/"), ("ci", Role::Deployer, "/"), ("pay", Role::Admin, "/pay")]
     {
-        let (sum, name, scope) = (control::truncated_sha256(name), name.to_owned(), PathId::parse(scope).unwrap());
-        let options = TokenOptions { sum, name, role, scope, for_ms: None, replaces: false, is_oidc_session: false };
-        api.fake.apply(Principal::Leader, Command::AddToken { options }).unwrap();
+        add_token(&api, name, role, scope);
     }
     for (token, code, subject, expected) in [
         ("pay", "app-down", "/pay/api", 200),
@@ -118,4 +124,22 @@ async fn mutes_of_apps_cannot_use_up_those_of_nodes() {
     };
     assert!((0..cluster::MUTES_MAX).all(|n| apply(&format!("/a{n}")).is_none()));
     assert_eq!(["/more", "/a0", "n1"].map(apply), [Some(Rejected::TooManyMutes), None, None]);
+}
+
+#[tokio::test]
+async fn only_another_server_reads_the_status_without_a_token() {
+    let (leader, follower) = (TestApi::new(), TestServer::start(TestApi::new(), Limits::default()).await);
+    add_token(&follower.world, "admin", Role::Admin, "/");
+    let (address, query) = (follower.address.to_string(), leader.router.server_query());
+    leader.fake.set_others(vec![address.clone()]);
+    // As a plain client, the leader gets the rejection that an older server would send.
+    let rejected = query().await.into_iter().find(|member| member.address == address).unwrap();
+    assert!(rejected.state.is_none() && rejected.status != "unreachable", "{rejected:?}");
+
+    let leader = TestApi::new();
+    leader.fake.set_others(vec![address.clone()]);
+    leader.fake.connect_peer(address.clone(), follower.members.clone());
+    assert!(leader.router.server_query()().await.iter().all(|member| member.state.is_some()));
+    let error = leader.router.proxy.query(&address, "/v3/nodes", &http::HeaderMap::new()).await.unwrap_err();
+    assert!(error.contains("401"), "{error}");
 }
