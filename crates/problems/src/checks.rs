@@ -67,3 +67,8 @@ fn count(n: usize, noun: &str) -> String {
 fn with_reason(what: &str, reason: Option<&str>) -> String {
     reason.map_or_else(|| what.to_owned(), |reason| format!("{what}: {reason}"))
 }
+
+/// Returns the distinct IDs of these apps, in order.
+fn names<'a>(apps: impl Iterator<Item = &'a model::AppId>) -> Vec<String> {
+    apps.collect::<std::collections::BTreeSet<_>>().into_iter().map(ToString::to_string).collect()
+}

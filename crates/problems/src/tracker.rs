@@ -53,7 +53,11 @@ impl Tracker {
         for ((key, problem), condition) in found.problems.iter().zip(self.conditions.values_mut()) {
             let mut rendered = problem.render(condition.first_seen);
             rendered.mute = mutes.get(&rendered.key).cloned();
-            match root_cause(found, &due, key) {
+            let root = match root_cause(found, &due, key) {
+                Some(root) if is_muted_by_other_group(&mutes, root, key) => due.contains(key).then_some(key),
+                root => root,
+            };
+            match root {
                 None => pending.push(rendered),
                 Some(root) if root == key => {
                     causes.insert(key, rendered);
@@ -138,6 +142,12 @@ fn root_cause<'a>(found: &'a Findings, due: &BTreeSet<&Key>, key: &'a Key) -> Op
     // Problems that name each other as causes must not hide each other.
     let is_cycle = root != key && search(found, due, root, &mut Vec::new()) != Some(root);
     if is_cycle { due.contains(key).then_some(key) } else { Some(root) }
+}
+
+/// Returns whether a cause is a muted app whose deployers have no say over the effect.
+fn is_muted_by_other_group(mutes: &BTreeMap<String, v3::ProblemMute>, cause: &Key, effect: &Key) -> bool {
+    let (Subject::App(muted), Subject::App(affected)) = (&cause.1, &effect.1) else { return false };
+    muted.group() != affected.group() && mutes.contains_key(&format!("{}:{muted}", cause.0.code()))
 }
 
 fn fold(cause: &mut v3::ClusterProblem, mut effect: v3::ClusterProblem) {

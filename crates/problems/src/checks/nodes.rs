@@ -1,6 +1,6 @@
 //! Checks that nodes respond, and reports what their agents have found wrong with their hosts.
 
-use super::{Input, count};
+use super::{Input, count, names};
 use crate::{Action, Findings, Fix, Kind, Problem, Severity, Subject};
 use model::{Node, NodeCondition};
 
@@ -38,6 +38,9 @@ fn breaker(Input { state, seen, .. }: Input<'_>, found: &mut Findings) {
         "{n_silent} of {n_nodes} nodes are unresponsive, so the circuit breaker is open and none is marked lost"
     );
     let problem = Problem::new(Kind::ManyNodesSilent, Subject::Cluster, message).since(breaker.since);
+    let instances =
+        breaker.unresponsive.iter().filter_map(|id| state.node(id)).flat_map(|node| state.instances_on(node));
+    let problem = problem.concerning(names(instances.map(|instance| &instance.app)));
     found.add(problem.fix(Fix::inspect("ekiden node breaker show")));
     for node in &breaker.unresponsive {
         let problem = Problem::new(Kind::NodeSilent, node, format!("{node} is silent: it sends no heartbeats"));

@@ -1,6 +1,6 @@
 //! Reports missing data and secrets, with the steps that `GET /v3/recovery` advises.
 
-use super::Input;
+use super::{Input, names};
 use crate::{Action, Findings, Fix, Kind, Problem, Subject};
 use cluster::recovery::{self, BackupSearch, Remedy};
 use model::{App, PathId};
@@ -18,6 +18,7 @@ pub(super) fn check(input: Input<'_>, found: &mut Findings) {
         match (kind, state.app(&path.as_app())) {
             (Kind::ClusterRestoring, _) => {
                 let problem = Problem::new(kind, Subject::Cluster, &step.message).fix(Fix::manual(step.advice));
+                let problem = problem.concerning(names(state.apps().map(|app| &app.id)));
                 found.add(problem.fix(Fix::inspect("ekiden cluster doctor")));
             }
             (Kind::SecretChanged, _) => {

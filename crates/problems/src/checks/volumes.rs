@@ -1,6 +1,6 @@
 //! Checks the space of persistent volumes, and the programs that nodes need for them.
 
-use super::Input;
+use super::{Input, names};
 use crate::{Action, Findings, Fix, Kind, Problem, Severity};
 use model::protocol::VolumeUsage;
 use model::{AppSpec, Node, NodeId, Reservation, RetentionReason};
@@ -48,20 +48,22 @@ pub(super) fn check(Input { state, seen, now }: Input<'_>, found: &mut Findings)
         let id = node.id();
         match usage(id) {
             _ if node.reservations.is_empty() => {}
-            Some(usage) => disk(id, usage, found),
+            Some(usage) => disk(state, node, usage, found),
             None => found.not_checked(&[Kind::VolumeDiskNearlyFull], id, format!("{id} has not measured its disk")),
         }
     }
 }
 
-fn disk(node: &NodeId, usage: &VolumeUsage, found: &mut Findings) {
+fn disk(state: &cluster::State, node: &Node, usage: &VolumeUsage, found: &mut Findings) {
     if usage.disk_free_bytes >= usage.disk_bytes / 10 {
         return;
     }
+    let apps = names(node.reservations.iter().filter_map(|id| Some(&state.reservation(*id)?.app)));
+    let node = node.id();
     let (free, size) = (usage.disk_free_bytes >> 20, usage.disk_bytes >> 20);
     let message = format!("{node} has only {free} of {size} MiB free on the disk that holds its volumes");
     let severity = if usage.disk_free_bytes < DISK_FREE_BYTES_MIN { Severity::Critical } else { Severity::Warning };
-    let problem = Problem::new(Kind::VolumeDiskNearlyFull, node, message).severity(severity);
+    let problem = Problem::new(Kind::VolumeDiskNearlyFull, node, message).severity(severity).concerning(apps);
     let problem = problem.fix(Fix::manual("free up space, or enlarge the disk")).caused_by(Kind::DiskPressure, node);
     found.add(problem.fix(Fix::runbook(Kind::VolumeDiskNearlyFull)));
 }

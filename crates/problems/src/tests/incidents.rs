@@ -121,6 +121,26 @@ fn a_mute_covers_effects_until_it_expires() {
 }
 
 #[test]
+fn the_mute_of_an_app_does_not_cover_another_group() {
+    let (mut cluster, mut spec) = (scenario(Kind::AppDown), Scenario::spec("/blog/web", 1));
+    spec.policy.dependencies.push(path("/shop/web"));
+    cluster.run(spec, &[]);
+    cluster.report_health(cluster.instance("/blog/web").0, model::Health::Unhealthy);
+    assert_eq!(causes(cluster.list().whole()), ["app-down:/shop/web"]);
+    let problem = MutedProblem { code: "app-down".to_owned(), subject: "/shop/web".to_owned() };
+    cluster.submit(Command::Mute { problem, until: cluster.state.time().plus_ms(10_000), reason: "known".to_owned() });
+    assert_eq!(causes(cluster.list().whole()), ["app-down:/blog/web"]);
+}
+
+#[test]
+fn a_scope_sees_the_problems_that_endanger_its_apps_without_an_effect() {
+    for kind in [Kind::ManyNodesSilent, Kind::ClusterRestoring, Kind::VolumeDiskNearlyFull] {
+        let list = scenario(kind).list();
+        assert_eq!(["/shop", "/blog"].map(|scope| causes(&list.within(&path(scope))).len()), [1, 0], "{kind:?}");
+    }
+}
+
+#[test]
 fn problems_that_cause_each_other_are_both_listed() {
     let (cluster, mut found) = (Scenario::healthy(), Findings::default());
     for (kind, cause) in [(Kind::AppDown, Kind::AppWaiting), (Kind::AppWaiting, Kind::AppDown)] {
