@@ -61,6 +61,10 @@ impl Retire {
         let promotion = promotion.transpose()?;
         let drain = Drain::with_volumes(&self.name);
         drain.show(session).await?;
+        let volumes = self.volumes(session).await?;
+        for kept in volumes.iter().filter(|volume| moving::must_leave(volume) && !moving::is_attached(volume)) {
+            session.note(&format!("{}  its retained volume {} moves too", kept.app, volume::short(&kept.id)));
+        }
         describe(session, &inventory, &machine, &host, successor.as_ref());
         if self.dry_run {
             return Ok(());
@@ -68,7 +72,8 @@ impl Retire {
         session.confirm(&format!("Retire {}, and uninstall Ekiden from {}?", self.name, host.ssh.target))?;
         let retired = async {
             let stays = format!("`ekiden node uncordon {}` keeps the node instead", self.name);
-            drain.carry_out(session).await.map_err(|error| error.detail(stays))?;
+            drain.carry_out(session).await.map_err(|error| error.detail(stays.clone()))?;
+            moving::evacuate(session, &self.name, moving::must_leave).await.map_err(|error| error.detail(stays))?;
             check_volumes(&self.volumes(session).await?)?;
             if let Some((server, seed)) = &promotion {
                 context::update_servers(session, &[server.url()], &[])?;

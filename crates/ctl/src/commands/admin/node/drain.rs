@@ -84,7 +84,7 @@ impl Drain {
             return Ok(());
         }
         if self.move_volumes {
-            moving::evacuate(session, &self.id).await?;
+            moving::evacuate(session, &self.id, moving::is_attached).await?;
         }
         self.follow(session).await
     }

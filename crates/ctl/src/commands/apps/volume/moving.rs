@@ -69,17 +69,21 @@ impl Move {
     }
 }
 
-/// Moves the volumes that [`must_leave`] off a node, one at a time, and waits for each. After one fails, it tries the others.
-pub(crate) async fn evacuate(session: &mut Session<'_>, node: &str) -> Result<()> {
+/// Moves the chosen volumes off a node, one at a time, and waits for each. After one fails, it tries the others.
+pub(crate) async fn evacuate(
+    session: &mut Session<'_>,
+    node: &str,
+    is_chosen: fn(&StoredVolume) -> bool,
+) -> Result<()> {
     let (list, _) = session.request::<VolumeList>(Request::get("/v3/volumes").with("node", node)).await?;
-    let mut volumes: Vec<&StoredVolume> = list.volumes.iter().filter(|volume| must_leave(volume)).collect();
+    let mut volumes: Vec<&StoredVolume> = list.volumes.iter().filter(|volume| is_chosen(volume)).collect();
     // An app moves one volume at a time.
     volumes.sort_by_key(|volume| volume.moving_to.is_none());
     let mut failure = None;
     for volume in volumes {
         let before = super::fetch(session, "/").await?.volumes;
         // It may have moved together with an earlier one.
-        let Some(volume) = before.iter().find(|current| current.id == volume.id && must_leave(current)) else {
+        let Some(volume) = before.iter().find(|current| current.id == volume.id && is_chosen(current)) else {
             continue;
         };
         let result = match start(session, volume, None).await {
@@ -104,7 +108,7 @@ pub(crate) fn must_leave(volume: &StoredVolume) -> bool {
 }
 
 /// Returns whether a volume is one of an app's own.
-fn is_attached(volume: &StoredVolume) -> bool {
+pub(crate) fn is_attached(volume: &StoredVolume) -> bool {
     matches!(volume.status.as_str(), "in-use" | "unused" | "importing" | "fallback")
 }
 
