@@ -212,3 +212,39 @@ fn snapshot_pauses_a_sharer_and_import_waits_for_it() {
     let counters: Vec<u64> = loaded.lines().map(|line| line.parse().expect("a number")).collect();
     assert!(matches!(counters[..], [first, second] if first == second || first == second + 1), "{counters:?}");
 }
+
+#[test]
+fn cancelled_dump_is_killed_and_not_stored() {
+    if !have(&[Tool::Docker]) {
+        return;
+    }
+    if stdout_of("id", &["-u"]).trim() != "0" {
+        test_skip::skip("only root can kill a command in a container");
+        return;
+    }
+    docker::image_with_shell();
+    let dev = Dev::start(&[]);
+    let cluster = dev.cluster();
+    let succeeds = |args: &[&str]| {
+        let done = run_cli(&cluster, args);
+        assert_eq!(done.code, 0, "{args:?}: {done:?}");
+        done.out
+    };
+    let wait_for_dump = |is_running: bool| {
+        eventually("the dump command starts or ends", seconds(30), || {
+            let containers = docker::containers(dev.id());
+            let processes: String = containers.iter().map(|id| stdout_of("docker", &["top", id])).collect();
+            if processes.contains("sleep 600") == is_running { Ok(()) } else { Err(processes) }
+        });
+    };
+    let file = dev.scratch.write("ekiden.yaml", &FILE.replace("cat /data/rows", "echo rows; sleep 600"));
+    succeeds(&["deploy", file.to_str().expect("a path"), "--wait"]);
+    succeeds(&["data", "snapshot", "/staging/dumped", "--detach"]);
+    wait_for_dump(true);
+    let operations: serde_json::Value =
+        serde_json::from_str(&succeeds(&["operation", "list", "-o", "json"])).expect("JSON");
+    succeeds(&["operation", "cancel", operations[0]["id"].as_str().expect("an operation"), "--yes"]);
+    wait_for_dump(false);
+    let listed = succeeds(&["data", "list", "-o", "json"]);
+    assert!(!listed.contains(r#""kept""#), "{listed}");
+}
