@@ -10,6 +10,9 @@ use crate::text;
 use std::time::Duration;
 use wire::v3;
 
+/// `status` only counts further operations.
+const STATUS_LINES_MAX: usize = 10;
+
 /// The subcommands of `ekiden operation`.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum Operation {
@@ -80,6 +83,18 @@ impl Operation {
             }
         }
     }
+}
+
+/// Describes the operations of these apps for `status`.
+pub(super) fn status_lines(apps: &[v3::AppSummary]) -> Vec<String> {
+    let mut all = apps.iter().flat_map(|app| &app.operations);
+    let listed = all.by_ref().take(STATUS_LINES_MAX);
+    let mut lines: Vec<String> =
+        listed.map(|operation| format!("{}: {}", operation.title, operations::describe(operation, true))).collect();
+    if let n @ 1.. = all.count() {
+        lines.push(format!("and {n} more; list them all with `ekiden operation list`"));
+    }
+    lines
 }
 
 fn row(session: &Session<'_>, operation: &v3::Operation) -> Vec<Cell> {

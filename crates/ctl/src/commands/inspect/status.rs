@@ -2,6 +2,7 @@
 
 mod attention;
 
+use super::operation;
 use super::problem::report;
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -76,6 +77,9 @@ async fn print_cluster(session: &mut Session<'_>, group: &str) -> Result<()> {
     line("leader", leader.as_deref().unwrap_or("none"));
     line("nodes", &format_counts(nodes.nodes.iter().map(|it| it.status.as_str())));
     line("apps", &format_counts(apps.apps.iter().map(|it| it.how.status.as_str())));
+    for active in operation::status_lines(&apps.apps) {
+        line("active", &active);
+    }
     for route in routes.iter().take(URLS_MAX) {
         line("url", &format!("{}  {}{}", route.url, route.app, urls::options(route)));
     }
@@ -132,6 +136,9 @@ async fn print_app(session: &mut Session<'_>, app: &AppSummary, value: &Value) -
     }
     if let Some(deployment) = &app.deployment {
         field("deployment", deployment.clone());
+    }
+    for active in operation::status_lines(std::slice::from_ref(app)) {
+        field("in progress", active);
     }
     let backups = backups::fetch_list(session, &app.id).await.unwrap_or_else(|error| {
         field("backup", format!("not checked: {}", error.message));
