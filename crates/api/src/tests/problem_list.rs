@@ -3,8 +3,10 @@
 use super::harness::{TestApi, app};
 use super::transport::server::TestServer;
 use crate::server::Limits;
+use crate::shared::metrics::HttpMetrics;
 use cluster::{Command, MutedProblem, NodeId, PathId, Principal, Rejected, Role, TokenOptions};
 use serde_json::{Value, json};
+use tokio_util::sync::CancellationToken;
 
 const MUTE: &str = "POST /v3/problems/mutes";
 
@@ -128,18 +130,21 @@ async fn mutes_of_apps_cannot_use_up_those_of_nodes() {
 
 #[tokio::test]
 async fn only_another_server_reads_the_status_without_a_token() {
-    let (leader, follower) = (TestApi::new(), TestServer::start(TestApi::new(), Limits::default()).await);
+    let follower = TestServer::start(TestApi::new(), Limits::default()).await;
     add_token(&follower.world, "admin", Role::Admin, "/");
-    let (address, query) = (follower.address.to_string(), leader.router.server_query());
-    leader.fake.set_others(vec![address.clone()]);
+    let address = follower.address.to_string();
     // As a plain client, the leader gets the rejection that an older server would send.
-    let rejected = query().await.into_iter().find(|member| member.address == address).unwrap();
-    assert!(rejected.state.is_none() && rejected.status != "unreachable", "{rejected:?}");
-
-    let leader = TestApi::new();
-    leader.fake.set_others(vec![address.clone()]);
-    leader.fake.connect_peer(address.clone(), follower.members.clone());
-    assert!(leader.router.server_query()().await.iter().all(|member| member.state.is_some()));
-    let error = leader.router.proxy.query(&address, "/v3/nodes", &http::HeaderMap::new()).await.unwrap_err();
-    assert!(error.contains("401"), "{error}");
+    for is_peer in [false, true] {
+        let fake = crate::testing::FakeControlPlane::new();
+        fake.set_others(vec![address.clone()]);
+        if is_peer {
+            fake.connect_peer(address.clone(), follower.members.clone());
+        }
+        let metrics = HttpMetrics::register(&prometheus::Registry::new()).unwrap();
+        let leader = crate::Api::new(fake, crate::Config::default(), metrics, CancellationToken::new());
+        let seen = leader.server_query()().await.into_iter().find(|member| member.address == address).unwrap();
+        assert!(seen.state.is_some() == is_peer && seen.status != "unreachable", "{seen:?}");
+        let error = leader.proxy.query(&address, "/v3/nodes", &http::HeaderMap::new()).await.unwrap_err();
+        assert!(error.contains("401"), "{error}");
+    }
 }
