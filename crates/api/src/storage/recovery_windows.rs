@@ -26,6 +26,11 @@ impl Windows {
         Ok(Self::list_named(api, Some(apps.to_vec())).await)
     }
 
+    /// Returns the nodes that could not list their windows, with the reasons.
+    pub(super) fn failures(&self) -> impl Iterator<Item = (&NodeId, &String)> {
+        self.0.iter().filter_map(|(node, listed)| Some((node, listed.as_ref().err()?)))
+    }
+
     /// Returns whether a name has any window.
     pub(super) fn has(&self, name: &PathId) -> bool {
         self.all().any(|(_, window)| window.is_named(name))
