@@ -87,7 +87,7 @@ impl Consolidate {
                     continue;
                 }
                 if self.move_volumes {
-                    moving::evacuate(session, id).await?;
+                    moving::evacuate(session, id, moving::is_attached).await?;
                 }
                 let (node, _) = session.request::<v3::Node>(Request::get(super::path(id))).await?;
                 let has_instances = node.n_instances > 0;
