@@ -97,6 +97,18 @@ async fn latest(api: &Api, id: &AppId) -> Result<v3::Import, Error> {
     render::latest_import(&state, app).ok_or_else(|| Error::NotFound(Missing::Other, format!("{id} has had no import")))
 }
 
+/// Returns whether an import needs `force` only because of lost nodes, and will retain the volumes on them. The CLI of
+/// 0.3.0 cannot send `force`, and its own server accepted such an import.
+fn can_leave_lost_nodes(state: &State, app: &App) -> bool {
+    let mut unreachable =
+        state.active_volumes(app).filter(|volume| state.unreachable_writer(volume).is_some()).peekable();
+    state.supports(MISSING_VOLUMES)
+        && state.volume_retention_ms() > 0
+        && app.replication.is_none()
+        && unreachable.peek().is_some()
+        && unreachable.all(|volume| state.node(&volume.node).is_some_and(|node| node.is_lost()))
+}
+
 /// Rejects a name with snapshots of several volumes for an app that has several `volumes`. Its newest snapshot could
 /// give one instance the data of another. `volumes` has the ID under which each one's snapshots are recorded.
 fn check_one_instance(
