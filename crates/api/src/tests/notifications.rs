@@ -114,6 +114,21 @@ async fn channels_are_added_once_changed_and_removed_without_showing_their_urls(
 }
 
 #[tokio::test]
+async fn state_machine_rejects_an_outdated_change_and_too_many_channels() {
+    let world = World::new().await;
+    let channel = |number: u32| json!({ "channel": { "url": format!("{}{number}", world.url) } });
+    world.set(channel(0)).await;
+    let first = world.api.fake.last_command().unwrap();
+    assert_eq!(first.format_version(), 13);
+    assert!(world.api.fake.apply(Principal::Leader, first).unwrap_err().to_string().contains("at the same time"));
+    for number in 1..16 {
+        world.set(channel(number)).await;
+    }
+    let response = world.api.call("PATCH /v3/settings", json!({ "notifications": channel(16) })).await;
+    assert!(response.status == 422 && response.text.contains("limit of 16"), "{}", response.text);
+}
+
+#[tokio::test]
 async fn bad_change_changes_nothing_and_quotes_no_url() {
     let world = World::new().await;
     let url = &world.url;

@@ -56,7 +56,7 @@ pub(super) fn is_one_off_command(app: &str) -> bool {
 }
 
 fn failing_job(app: &App, clock: Timestamp) -> Option<ClusterProblem> {
-    let runs = app.runs.as_ref().filter(|_| !app.removing && app.is_job())?;
+    let runs = app.runs.as_ref().filter(|_| !app.removing && app.is_job() && app.current.spec.instances > 0)?;
     let ends = runs.past.iter().rev().filter_map(|run| Some((run.number, run.end.as_ref()?)));
     let results = ends.filter(|(_, end)| matches!(end.outcome, RunOutcome::Succeeded | RunOutcome::Failed));
     let (n_later, (number, end)) = results.enumerate().find(|(_, (_, end))| end.outcome == RunOutcome::Failed)?;

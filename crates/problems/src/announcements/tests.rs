@@ -7,7 +7,10 @@ use crate::{Action, Findings, Fix, Kind, Problem, Severity, Subject, Tracker};
 use cluster::Command;
 use model::notification::{Channel, ChannelKind, EVENTS_PER_MESSAGE_MAX, Ledger, LedgerChange, NotificationChange};
 use model::protocol::ObservedState;
-use model::{AppId, Ciphertext, DefaultsChange, MutedProblem, NodeId, PathId, Termination, TerminationKind};
+use model::{
+    AppId, Ciphertext, DefaultsChange, MutedProblem, NodeId, PathId, ReplicationStep, Termination, TerminationKind,
+    VolumeChange,
+};
 use std::fmt::Write as _;
 use wire::v3::NotificationEvent;
 
@@ -254,7 +257,12 @@ fn message_has_the_cause_a_safe_fix_the_failover_and_a_link() {
 #[test]
 fn failover_without_a_problem_has_its_own_message() {
     let mut world = World::new();
-    world.fail_over("/shop/db");
+    world.cluster.register(2, &[]);
+    world.cluster.replicate(2, 1);
+    let roles = world.cluster.app("/shop/db").replication.clone().unwrap();
+    let step = ReplicationStep::Promote(*roles.standbys.first().unwrap());
+    let change = VolumeChange::StepReplication { app: app("/shop/db"), generation: roles.generation, step };
+    world.cluster.submit(Command::ChangeVolumes { change });
     for _ in 0..3 {
         world.elect();
         world.run(20, &[]);
