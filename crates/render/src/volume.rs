@@ -101,7 +101,7 @@ pub fn volume_move(app: &AppId, it: &VolumeMove) -> v3::VolumeMove {
 }
 
 /// Renders the latest import of an app.
-pub fn import(state: &State, app: &App, it: &Import) -> v3::Import {
+pub(crate) fn import(state: &State, app: &App, it: &Import) -> v3::Import {
     let (status, error) = match &it.outcome {
         None => ("running", None),
         Some(ImportOutcome::Succeeded) => ("succeeded", None),
