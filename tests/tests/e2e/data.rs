@@ -237,7 +237,7 @@ fn cancelled_dump_is_killed_and_not_stored() {
             if processes.contains("sleep 600") == is_running { Ok(()) } else { Err(processes) }
         });
     };
-    let file = dev.scratch.write("ekiden.yaml", &FILE.replace("cat /data/rows", "echo rows; sleep 600"));
+    let file = dev.scratch.write("ekiden.yaml", FILE.replace("cat /data/rows", "echo rows; sleep 600"));
     succeeds(&["deploy", file.to_str().expect("a path"), "--wait"]);
     succeeds(&["data", "snapshot", "/staging/dumped", "--detach"]);
     wait_for_dump(true);
