@@ -3,14 +3,10 @@
 //! The reports travel in heartbeats, as fields that earlier releases ignore, and never enter the Raft log. Each replaces
 //! the previous one and lists only failures.
 
-use crate::protocol::limit_text;
 use crate::{AppId, InstanceId, NodeId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-
-/// The length of each list in a report.
-pub const FAILURES_MAX: usize = 256;
 
 /// A report older than this says nothing about the present. Agents repeat theirs every 10 s, and gateways every 2 s.
 const STALE_AFTER_MS: u64 = 30_000;
@@ -129,40 +125,4 @@ impl<T> Report<T> {
     pub fn current(&self) -> Option<&T> {
         (self.age_ms <= STALE_AFTER_MS).then_some(&*self.outcomes)
     }
-}
-
-impl AgentOutcomes {
-    /// Applies the size limits, and removes control characters.
-    #[must_use]
-    pub fn limited(mut self) -> Self {
-        if let Some(disks) = &mut self.disks {
-            limit_list(disks, |disk| &mut disk.path);
-        }
-        if let Some(databases) = &mut self.databases {
-            limit_list(databases, |database| &mut database.reason);
-        }
-        if let Some(store) = &mut self.store {
-            store.error.iter_mut().chain([&mut store.url]).for_each(limit_line);
-        }
-        self
-    }
-}
-
-impl GatewayOutcomes {
-    /// Applies the size limits, and removes control characters.
-    #[must_use]
-    pub fn limited(mut self) -> Self {
-        limit_list(&mut self.ports, |port| &mut port.reason);
-        limit_list(&mut self.requests, |requests| &mut requests.route);
-        self
-    }
-}
-
-fn limit_list<T>(failures: &mut Vec<T>, text: impl Fn(&mut T) -> &mut String) {
-    failures.truncate(FAILURES_MAX);
-    failures.iter_mut().map(text).for_each(limit_line);
-}
-
-fn limit_line(text: &mut String) {
-    *text = limit_text(std::mem::take(text)).replace(char::is_control, " ");
 }

@@ -8,6 +8,7 @@ mod limits;
 mod marathon_ids;
 mod messages;
 mod needed_images;
+mod outcome_limits;
 mod pull;
 mod query;
 mod replica;
