@@ -1378,6 +1378,8 @@ export interface AppSummary {
   droppedSettings?: DroppedSettings | null;
   /** The labels. Lists include at most 32 and omit long ones. */
   labels: Record<string, string>;
+  /** Its waiting and running operations, apart from its deployment. */
+  operations?: Operation[];
 }
 
 /** An app's instance counts, excluding stopping instances. */
@@ -1422,7 +1424,7 @@ export interface ShortFailure {
 export interface Diagnosis {
   /** The app. */
   app: string;
-  /** `image`, `command`, `start`, `memory`, `exit`, `port` or `health`. */
+  /** `image`, `command`, `start`, `memory`, `exit`, `port`, `health` or `data`. */
   kind: string;
   /** What goes wrong. */
   cause: string;
@@ -1486,6 +1488,76 @@ export interface DroppedSettings {
   routes: string[];
   /** The names of the routes that it still has, but that lost their authentication or their allow list. */
   unprotectedRoutes?: string[];
+}
+
+/** A long-running change. */
+export interface Operation {
+  /** Its ID. A deploy or rotation has the ID of its deployment. */
+  id: string;
+  /** `deploy`, `rotation`, `canary`, `release`, `import`, `restore`, `move`, `snapshot`, `dump`, `verification`, `switchover`, `failover`, `sleep`, `wake` or `drain`. */
+  kind: string;
+  /** `waiting`, `running`, `succeeded`, `failed`, `cancelled` or `preempted`. */
+  status: string;
+  /** What it is, such as `volume move of /shop/db`. */
+  title: string;
+  /** What it is doing or waiting for, or why it did not succeed. */
+  detail?: string;
+  /** The app that it changes; the first one if there are several. */
+  app?: string;
+  /** The node that it drains. */
+  node?: string;
+  /** The deployment that it is, or is a part of. */
+  deployment?: string;
+  /** The snapshot that it takes or verifies. */
+  snapshot?: string;
+  /** What it needs. */
+  claims: OperationClaim[];
+  /** The changes that it waits for. */
+  waitingFor: OperationConflict[];
+  /** How far it is, if that can be counted. */
+  progress?: OperationProgress | null;
+  /** The user who asked for it. Absent if the cluster began it. */
+  by?: string;
+  /** When it was accepted. */
+  requestedAt: string;
+  /** When it counts as stuck, unless it advances. */
+  deadline?: string;
+  /** When it ended. */
+  endedAt?: string;
+  /** Whether it is past its deadline. */
+  stuck: boolean;
+  /** Whether it can be cancelled now. */
+  cancellable: boolean;
+}
+
+/** Something that an operation needs. */
+export interface OperationClaim {
+  /** An app's ID, or `node NAME`. */
+  subject: string;
+  /** `instances` or `data`. */
+  resource: string;
+  /** Shared claims do not conflict with each other. */
+  shared: boolean;
+}
+
+/** A change that an operation waits for. */
+export interface OperationConflict {
+  /** What both need. */
+  subject: string;
+  /** A kind of operation, `start` for an instance that is starting, or `job` for a job's run. */
+  kind: string;
+  /** Its ID, if it is an operation. */
+  operation?: string;
+}
+
+/** How far an operation is. */
+export interface OperationProgress {
+  /** The amount that is done. */
+  done: number;
+  /** The whole amount. */
+  total: number;
+  /** `apps`, `steps`, `volumes` or `bytes`. */
+  unit: string;
 }
 
 /** Response of `GET /v3/apps/{id}/versions`. */
@@ -2480,7 +2552,6 @@ export interface Gateway {
 
 /** The settings that apply to every node whose own configuration does not override them. */
 export interface ClusterSettings {
-  notifications?: NotificationSettings;
   /** The cluster's ID. */
   cluster: string;
   /** Whether users may run commands, forward ports and copy files. */
@@ -2495,6 +2566,8 @@ export interface ClusterSettings {
   previewAuth?: PreviewAuth | null;
   /** The only client addresses and networks that reach them, if there are any. */
   previewAllow?: string[];
+  /** Where the cluster sends notifications. */
+  notifications: NotificationSettings;
   /** What is in effect on each node, if `check` is set. */
   nodes: NodeSettings[];
 }
@@ -2521,6 +2594,44 @@ export interface PreviewAuth {
   secret?: string;
   /** With `oidc`, who is admitted: email addresses, `@DOMAIN` or `group:NAME`. Default: anyone who may view the app. */
   users?: string[];
+}
+
+/** Where the cluster sends notifications. It has no channel's URL, because a URL is a secret. */
+export interface NotificationSettings {
+  /** The channels, ordered by name. */
+  channels: NotificationChannel[];
+  /** The state of the heartbeat, if it has a URL. */
+  heartbeat?: DeliveryStatus | null;
+  /** How long a problem must stay away before it is reported as resolved. */
+  resolveAfterSeconds: number;
+  /** The address of the web UI in links, if it is set. */
+  uiUrl?: string;
+}
+
+/** A destination of notifications. */
+export interface NotificationChannel {
+  /** Its name. */
+  name: string;
+  /** `slack`, `discord`, `ntfy`, `email` or `webhook`. */
+  kind: string;
+  /** The only projects that it is notified of. If empty, all projects and the cluster itself. */
+  projects: string[];
+  /** The lowest severity that it is notified of: `warning` or `critical`. */
+  severity: string;
+  /** The number of events that it has not received yet. */
+  pending: number;
+  /** The results of the current leader's attempts. */
+  delivery: DeliveryStatus;
+  /** A webhook's generated signing secret. Only in the response to the request that generated it. */
+  signingSecret?: string;
+}
+
+/** The results of the current leader's attempts to reach a channel or the heartbeat URL. */
+export interface DeliveryStatus {
+  /** When an attempt last succeeded. */
+  lastSuccess?: string;
+  /** Why the last attempt failed, if it did. */
+  error?: string;
 }
 
 /** The settings in effect on a node, and the result of checking its stores. */
@@ -2559,6 +2670,46 @@ export interface ClusterSettingsChange {
   previewAuth?: PreviewAuth | null;
   /** The only client addresses and networks that reach them. An empty list admits all. */
   previewAllow?: string[];
+  /** A change of the notification channels or the heartbeat. */
+  notifications?: NotificationSettingsChange | null;
+}
+
+/** A change of the notification settings. Absent settings stay as they are. */
+export interface NotificationSettingsChange {
+  /** A channel to add or change. */
+  channel?: NotificationChannelChange | null;
+  /** The name of a channel to remove. */
+  removeChannel?: string;
+  /** The URL that the leader requests every minute while it has a quorum. `none` removes it. */
+  heartbeat?: string;
+  /** How long a problem must stay away before it is reported as resolved, from 1 to 86400. The default is 300. */
+  resolveAfterSeconds?: number;
+  /** The address of the web UI in links. `none` restores the default, which is the leader's address. */
+  uiUrl?: string;
+}
+
+/** A new channel, or a change of the channel with the same name. Absent fields stay as they are. */
+export interface NotificationChannelChange {
+  /** The default is the name of the channel with the same URL, or else a new name such as `slack` or `slack-2`. */
+  name?: string;
+  /** Where messages go, which also selects their format. A new channel needs one. No request returns it. */
+  url?: string;
+  /** The only projects to notify it of. An empty list selects all projects and the cluster itself. */
+  projects?: string[];
+  /** The lowest severity to notify it of: `warning`, which is the default, or `critical`. */
+  severity?: string;
+  /** A webhook's signing secret: `whsec_` and 24 to 64 bytes in Base64. By default, the server generates one. */
+  signingSecret?: string;
+}
+
+/** The result of a test message. */
+export interface NotificationTest {
+  /** The channel's name. */
+  channel: string;
+  /** Whether the channel's service accepted the message. */
+  delivered: boolean;
+  /** Why it did not. */
+  error?: string;
 }
 
 /** Response of `GET /v3/nodes`. */
@@ -3498,6 +3649,8 @@ export interface Verification {
   durationMs: number;
   /** The node that ran it. */
   node: string;
+  /** The ID of its operation, in the response that starts it. */
+  operation?: string;
 }
 
 /** The status of an app's continuous backup. */
@@ -3570,6 +3723,8 @@ export interface DataSnapshot {
   otherCluster?: boolean;
   /** Its most recent verification. */
   verification?: Verification | null;
+  /** The ID of its operation, in the response that starts it. */
+  operation?: string;
 }
 
 /** A period to any time of which a database can be restored. */
@@ -3634,6 +3789,8 @@ export interface Import {
   startedAt: string;
   /** The volumes that the app used before. */
   previousVolumes: string[];
+  /** The ID of its operation. */
+  operation?: string;
 }
 
 /** Body of `POST /v3/imports/{id}`. Set exactly one of `snapshot`, `reset` and `empty`. */
@@ -3676,6 +3833,8 @@ export interface VolumeMove {
   error?: string;
   /** When it started. */
   startedAt: string;
+  /** The ID of its operation. */
+  operation?: string;
 }
 
 /** Body of `POST /v3/moves`. */
@@ -3710,6 +3869,8 @@ export interface ReplicatedService {
   promotedBy?: string;
   /** When the primary last changed. */
   promotedAt?: string;
+  /** The ID of the switchover or failover that is in progress. */
+  operation?: string;
 }
 
 /** One replica of a service. */
@@ -3748,7 +3909,6 @@ export interface VolumeList {
 
 /** The persistent data of one instance. */
 export interface StoredVolume {
-  fault?: string;
   /** Its id. */
   id: string;
   /** The app that it belongs or belonged to. */
@@ -3763,14 +3923,20 @@ export interface StoredVolume {
   usedBytes?: number;
   /** `in-use`, `unused`, `importing`, `fallback`, `incoming`, `retained` or `destroying`. */
   status: string;
+  /** Why its data cannot be used: `missing` from the disk of its node, or `unreachable` because that node is lost. */
+  fault?: string;
   /** The node to which it is being moved. */
   movingTo?: string;
   /** The instance that holds it, which may be stopping. */
   instance?: string;
-  /** Whether that instance is running and passes its health checks. */
+  /** The other apps that mount it and are not healthy on it yet, such as after an import. */
+  pendingSharers?: string[];
+  /** Whether the instance that holds it is running and passes its health checks. If only sharers use it, whether they do. */
   healthy?: boolean;
   /** Why it is retained: `app-removed`, `replaced`, `import-failed`, `moved`, `cluster-restore`, `node-lost`, `node-rejoined` or `forced-switchover`. */
   reason?: string;
+  /** Whether other volumes of its app have been restored since it was retained, or it has been copied to another node. */
+  superseded?: boolean;
   /** When it was retained. */
   retainedAt?: string;
   /** When it is destroyed, unless it is restored before. Absent if it does not expire. */
@@ -3799,6 +3965,12 @@ export interface VolumeRestoreRequest {
   replace?: string[];
   /** Replace a volume even if its instance may still be running on a lost or degraded node. */
   force?: boolean;
+}
+
+/** The response of `GET /v3/operations`. */
+export interface OperationList {
+  /** The operations, newest first. */
+  operations: Operation[];
 }
 
 /** Response of `GET /v3/images`. */
@@ -4068,6 +4240,8 @@ export interface ClusterEvent {
   node?: string;
   /** The related deployment. */
   deployment?: string;
+  /** The related operation. */
+  operation?: string;
   /** The user who caused it. Absent for automatic events. */
   by?: string;
 }
@@ -4263,6 +4437,129 @@ export interface ObservedUsage {
   memoryPeakBytes?: number;
   /** The number of processes that were killed for running out of memory. */
   oomKills: number;
+}
+
+/** Response of `GET /v3/problems`. */
+export interface ProblemList {
+  /** The causes, most severe first, each with its effects. Muted ones are included. */
+  problems: ClusterProblem[];
+  /** Conditions that have not lasted long enough to be problems, such as an instance that is starting. */
+  pending: ClusterProblem[];
+  /** The checks that lack their facts. Their problems may exist although they are not listed. */
+  notChecked: NotChecked[];
+  /** The checks that found nothing, each with a summary. Empty if the list is limited to a path or scope. */
+  passed: Record<string, string>;
+  /** The mutes that have not expired, whether or not their problems exist. */
+  mutes: ProblemMute[];
+  /** When the list was computed. */
+  checkedAt: string;
+}
+
+/** Something that is wrong. `docs/reference/problems.md` lists the codes. */
+export interface ClusterProblem {
+  /** `CODE:SUBJECT`, which is unique in the list and the same on every leader. */
+  key: string;
+  /** Its kind, such as `node-lost`. */
+  code: string;
+  /** A heading for its kind. */
+  title: string;
+  /** Its severity, or that of its worst effect. */
+  severity: Severity;
+  /** The object that has the problem. */
+  subject: ProblemSubject;
+  /** The apps that it concerns, without those of its effects. */
+  apps: string[];
+  /** When it began, or else when this leader first saw it. */
+  since: string;
+  /** A sentence that names the subject. It may quote an app's output. */
+  message: string;
+  /** What to do, the preferred fix first. */
+  fixes: ProblemFix[];
+  /** The problems that it causes. They have no effects of their own. */
+  effects: ClusterProblem[];
+  /** Its mute, or that of its cause. */
+  mute?: ProblemMute | null;
+  /** The name under which `ekiden cluster doctor` reports it. */
+  check: string;
+  /** Its `status` in the output of `ekiden status`. */
+  status: string;
+}
+
+/** `notice` is advice, `warning` needs attention the same day, and `critical` needs it now. */
+export type Severity = "notice" | "warning" | "critical";
+
+/** The object that has a problem. */
+export interface ProblemSubject {
+  /** `cluster`, `server`, `node`, `app`, `group`, `secret`, `certificate` or `channel`. */
+  kind: string;
+  /** Its name, path or address, or `/` for the cluster. */
+  id: string;
+}
+
+/** A step toward solving a problem. */
+export interface ProblemFix {
+  /** Its type: `manual` has no command, `inspect` changes nothing, and others, such as `restart-app`, make a change. */
+  action: string;
+  /** What to do, as a sentence that contains `command` in backticks. */
+  description: string;
+  /** The CLI command. */
+  command?: string;
+  /** The equivalent API request, if there is one. */
+  request?: FixRequest | null;
+  /** Whether following it can lose data. */
+  canLoseData: boolean;
+}
+
+/** An API request that applies a fix. */
+export interface FixRequest {
+  /** A label for a button, such as `Restart`. */
+  label: string;
+  /** The HTTP method. */
+  method: string;
+  /** The path. */
+  path: string;
+  /** The JSON body, if it has one. */
+  body?: Record<string, string>;
+}
+
+/** Keeps a problem and its effects out of `status`, alerts and notifications. */
+export interface ProblemMute {
+  /** The problem's code. */
+  code: string;
+  /** The ID of the problem's subject. */
+  subject: string;
+  /** When it expires. */
+  until: string;
+  /** The reason. */
+  reason: string;
+  /** The user who set it. */
+  by: string;
+}
+
+/** A check that lacks its facts. */
+export interface NotChecked {
+  /** The name under which `ekiden cluster doctor` reports it. */
+  check: string;
+  /** The kinds of problem that it would find. */
+  codes: string[];
+  /** The object that was not checked. */
+  subject: ProblemSubject;
+  /** The reason. */
+  reason: string;
+}
+
+/** Body of `POST /v3/problems/mutes`. */
+export interface MuteRequest {
+  /** The problem's code. */
+  code: string;
+  /** The ID of the problem's subject. */
+  subject: string;
+  /** The reason. */
+  reason: string;
+  /** The duration, such as `2h`, up to 366 days. Give either this or `until`. */
+  for?: string;
+  /** The expiry time in RFC 3339 format. */
+  until?: string;
 }
 
 /** Response of `GET /v3/cost`: the cost of a month of 730 hours, if the cluster stayed as it is now. */
@@ -5372,185 +5669,3 @@ export interface ApplyRequest {
   /** Other environments whose objects may be changed. At most 64 items. */
   overrideEnvironments?: string[];
 }
-
-export interface ProblemList {
-  problems: ClusterProblem[];
-  pending: ClusterProblem[];
-  notChecked: NotChecked[];
-  passed: Record<string, string>;
-  mutes: ProblemMute[];
-  checkedAt: string;
-}
-
-export interface ClusterProblem {
-  key: string;
-  code: string;
-  title: string;
-  severity: Severity;
-  subject: ProblemSubject;
-  apps: string[];
-  since: string;
-  message: string;
-  fixes: ProblemFix[];
-  effects: ClusterProblem[];
-  mute?: ProblemMute;
-  check: string;
-  status: string;
-}
-
-export interface ProblemSubject {
-  kind: string;
-  id: string;
-}
-
-export interface ProblemFix {
-  action: string;
-  description: string;
-  command?: string;
-  request?: FixRequest;
-  canLoseData: boolean;
-}
-
-export interface FixRequest {
-  label: string;
-  method: string;
-  path: string;
-  body?: Record<string, string>;
-}
-
-export interface NotChecked {
-  check: string;
-  codes: string[];
-  subject: ProblemSubject;
-  reason: string;
-}
-
-export interface ProblemMute {
-  code: string;
-  subject: string;
-  until: string;
-  reason: string;
-  by: string;
-}
-
-export interface MuteRequest {
-  code: string;
-  subject: string;
-  reason: string;
-  for?: string;
-  until?: string;
-}
-
-export interface OperationList {
-  operations: Operation[];
-}
-
-export interface Operation {
-  id: string;
-  kind: string;
-  status: string;
-  title: string;
-  detail?: string;
-  app?: string;
-  node?: string;
-  deployment?: string;
-  snapshot?: string;
-  claims: OperationClaim[];
-  waitingFor: OperationConflict[];
-  progress?: OperationProgress;
-  by?: string;
-  requestedAt: string;
-  deadline?: string;
-  endedAt?: string;
-  stuck: boolean;
-  cancellable: boolean;
-}
-
-export interface OperationClaim {
-  subject: string;
-  resource: string;
-  shared: boolean;
-}
-
-export interface OperationConflict {
-  subject: string;
-  kind: string;
-  operation?: string;
-}
-
-export interface OperationProgress {
-  done: number;
-  total: number;
-  unit: string;
-}
-
-export interface NotificationSettings {
-  channels: NotificationChannel[];
-  heartbeat?: DeliveryStatus;
-  resolveAfterSeconds: number;
-  uiUrl?: string;
-}
-
-export interface NotificationChannel {
-  name: string;
-  kind: string;
-  projects: string[];
-  severity: string;
-  pending: number;
-  delivery: DeliveryStatus;
-  signingSecret?: string;
-}
-
-export interface DeliveryStatus {
-  lastSuccess?: string;
-  error?: string;
-}
-
-export interface NotificationSettingsChange {
-  channel?: NotificationChannelChange;
-  removeChannel?: string;
-  heartbeat?: string;
-  resolveAfterSeconds?: number;
-  uiUrl?: string;
-}
-
-export interface NotificationChannelChange {
-  name?: string;
-  url?: string;
-  projects?: string[];
-  severity?: string;
-  signingSecret?: string;
-}
-
-export interface NotificationTest {
-  channel: string;
-  delivered: boolean;
-  error?: string;
-}
-
-export interface Notification {
-  kind: string;
-  timestamp: string;
-  data: NotificationData;
-}
-
-export interface NotificationData {
-  cluster: string;
-  events: NotificationEvent[];
-  omitted: number;
-}
-
-export interface NotificationEvent {
-  kind: string;
-  incident: string;
-  code?: string;
-  subject: string;
-  severity: string;
-  since: string;
-  summary: string;
-  effects: string[];
-  fixes: string[];
-  link: string;
-}
-
-export type Severity = "notice" | "warning" | "critical";

@@ -30,7 +30,7 @@ export const Operations = ({ of }: { of: Operation[] }) => <LongList class="oper
 function Row({ of }: { of: Operation }) {
   const { requestedAt, endedAt, deadline, detail, progress } = of;
   const deployment = deployments.value.find(({ id }) => id === of.id);
-  const note = deployment?.comment ?? deployment?.git?.subject;
+  const note = deployment?.release ?? deployment?.comment ?? deployment?.git?.subject;
   return (
     <li>
       <span class="outcome">{of.stuck ? <Chip tone="warn">stuck</Chip> : <Chip tone={TONES[of.status] ?? "mute"}>{of.status}</Chip>}</span>
@@ -40,7 +40,7 @@ function Row({ of }: { of: Operation }) {
         {progress && !endedAt && <Progress of={progress} />}
         <span class="hint">
           <time dateTime={requestedAt} title={clock(requestedAt)}><Ago time={requestedAt} /></time>{of.by && ` by ${of.by}`}
-          {endedAt ? ` · took ${span(Date.parse(endedAt) - Date.parse(requestedAt))}` : deadline && ` · deadline ${clock(deadline)}`}
+          {endedAt ? ` · took ${span(Date.parse(endedAt) - Date.parse(requestedAt))}` : deadline && <> · <span class="nowrap">deadline {clock(deadline)}</span></>}
         </span>
       </div>
       {of.cancellable && (of.kind === "drain" ? mayEverywhere("operator") : may("deployer")) && (

@@ -5,11 +5,6 @@ import { REASONS, type Word, isBlocked, there } from "../../status.ts";
 
 /** The sentences over an app's page. */
 export function headline(it: AppSummary, why: Explanation | undefined): string {
-  const fix = (why ?? it).diagnosis?.fix;
-  return describe(it, why) + (fix ? ` To fix it: ${fix.replaceAll("`", "")}.` : "");
-}
-
-function describe(it: AppSummary, why: Explanation | undefined): string {
   const old = why && why.instances.oldServing > 0 ? ` ${count(why.instances.oldServing, "instance")} of the previous version ${why.instances.oldServing === 1 ? "is" : "are"} still running.` : "";
   const failure = it.lastFailure?.message ?? "unknown cause";
   const next = it.nextRetryAt ? ` Next retry in ${span(Date.parse(it.nextRetryAt) - now.value)}.` : " Retrying now.";

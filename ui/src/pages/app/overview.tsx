@@ -81,6 +81,7 @@ export function Overview({ app, why, how }: Part) {
         <ServiceCard app={app} />
         <UsedServices app={app} />
         {!how.job && <Endpoints app={app} />}
+        <ActivityCard path={app.id} />
         <Card title="Definition" aside={running !== app && "of the running version"}>
           <dl class="kv">
             <dt>Image</dt><dd><code>{running.container?.docker?.image ?? "–"}</code>{how.digest && running === app && <div class="hint" title={`All instances use ${how.digest}, even if the tag has moved.`}><code>{how.digest.slice(0, 19)}…</code></div>}</dd>
@@ -93,7 +94,6 @@ export function Overview({ app, why, how }: Part) {
           {!labels.every(isOwn) && <details><summary>Ekiden settings</summary><Labels of={labels.filter((it) => !isOwn(it))} /></details>}
           <Cli line={cli.app(app.id)} />
         </Card>
-        <ActivityCard path={app.id} />
       </div>
     </div>
   );

@@ -32,7 +32,7 @@ export const Attention = ({ of, showsLogs }: { of: Findings; showsLogs?: boolean
     {of.freshness === "failed" && <Unavailable />}
     <ProblemCard title="Needs attention" tone={of.isCritical ? "evidence" : "evidence warning"} of={of.attention} showsLogs={showsLogs} />
     {of.notChecked.length > 0 && (
-      <Card title="Not checked" tone="held" aside="these checks may be missing problems">
+      <Card title="Not checked" tone="held" aside="problems may exist that are not listed">
         <LongList class="problems" of={of.notChecked} first={FIRST} item={({ check, subject, reason, codes }) => (
           <li key={`${check} ${subject.id} ${reason}`}>
             <div class="row"><Chip tone="wait">{check}</Chip><SubjectLink of={subject} /><span>{reason}</span></div>
@@ -47,7 +47,9 @@ export const Attention = ({ of, showsLogs }: { of: Findings; showsLogs?: boolean
 /** Muted problems and advice, folded away. */
 export function Others({ of: { muted, notices } }: { of: Findings }) {
   const summary = [muted.length > 0 && count(muted.length, "muted problem"), notices.length > 0 && count(notices.length, "notice")].filter(Boolean).join(", ");
-  return summary ? <details class="card slim other-problems"><summary>{summary}</summary><Items of={[...muted, ...notices]} /></details> : null;
+  const all = [...muted, ...notices];
+  if (!all[0]) return null;
+  return <details class="card slim other-problems"><summary>{summary}: {all[0].title}{all.length > 1 && ", …"}</summary><Items of={all} /></details>;
 }
 
 export const ProblemCard = ({ title, aside, tone, of, showsLogs }: { title: string; aside?: string; tone?: string; of: ClusterProblem[]; showsLogs?: boolean }) =>

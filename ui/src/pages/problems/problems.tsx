@@ -25,7 +25,7 @@ export function ProblemsPage() {
       {text && list ? isEmpty && <Empty>No problem matches the filter.</Empty> : <AllWell of={found} />}
       <Attention of={found} showsLogs />
       <ProblemCard title="Pending" aside="these become problems if they last" of={found.pending} />
-      <ProblemCard title="Advice" of={found.notices} />
+      <ProblemCard title="Notices" of={found.notices} />
       <ProblemCard title="Muted" of={found.muted} />
       {unused.length > 0 && <UnusedMutes of={unused} />}
       {!text && found.freshness === "current" && passed.length > 0 && (

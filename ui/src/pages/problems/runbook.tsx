@@ -10,7 +10,7 @@ import { Dialog } from "../../parts/parts.tsx";
 export const showRunbook = (problem: ClusterProblem): void => open(() => <Runbook of={problem} />);
 
 function Runbook({ of: { code, title } }: { of: ClusterProblem }) {
-  const { value, error } = usePolled(code, () => askText("GET", `/v3/problems/runbooks/${encodeURIComponent(code)}`, "text/markdown"), false);
+  const { value, error } = usePolled(code, () => askText("GET", `/v3/problems/runbooks/${encodeURIComponent(code)}`, "text/markdown, application/json"), false);
   return (
     <Dialog title={title} onClose={close} wide>
       {value === undefined ? <Loading error={error} /> : (

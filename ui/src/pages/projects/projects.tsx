@@ -10,7 +10,6 @@ import { hasSetting } from "../../lib/settings.ts";
 import { Ago, Card, Cli, Empty, Heading, StatusChip } from "../../parts/parts.tsx";
 import { ProblemBanner } from "../../parts/problem-banner.tsx";
 import { href, parameter, projectHref, setParameters } from "../../shell/router.ts";
-import { SubjectLink } from "../problems/problem.tsx";
 import { AppName, HealthChip, HealthIcon, type Overview, ShortUrl, deployResult, deployTitle, routesOf, useProjects } from "./parts.tsx";
 
 /** The page shows at most this many projects, and as many apps outside projects. */
@@ -77,7 +76,7 @@ function ProjectCard({ of, all }: { of: Project; all: Overview }) {
       </div>
       {attention.length > 0 && (
         <ul class="failures">
-          {attention.slice(0, PROBLEMS_MAX).map((problem) => <li key={problem.key} title={problem.message}><SubjectLink of={problem.subject} />: {problem.title}</li>)}
+          {attention.slice(0, PROBLEMS_MAX).map((problem) => <li key={problem.key}>{problem.message}</li>)}
           {attention.length > PROBLEMS_MAX && <li>and {attention.length - PROBLEMS_MAX} more</li>}
         </ul>
       )}
