@@ -73,7 +73,7 @@ async function comparePages(list, problem) {
     });
   }
   await agree("the rest of the list", async () => {
-    await compareCard("Advice", list.problems.filter((cause) => cause.severity === "notice" && !cause.mute));
+    await compareCard("Notices", list.problems.filter((cause) => cause.severity === "notice" && !cause.mute));
     await compareCard("Muted", list.problems.filter((cause) => cause.mute));
     const count = await page.locator("#menu a[href$=problems] .badge [aria-hidden]").allTextContents();
     assert.deepEqual(count, attention.length > 0 ? [`${attention.length}`] : list.notChecked.length > 0 ? ["?"] : []);

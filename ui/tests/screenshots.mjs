@@ -29,8 +29,8 @@ const DEPLOYS = [
 const app = "/ui/app/demo/web";
 /** Each page's name, path and the texts to wait for. */
 const PAGES = [
-  ["projects", "/ui/projects", "keep exiting"],
-  ["problems", "/ui/problems", "keep exiting"],
+  ["projects", "/ui/projects", "crash-looping", "delayed"],
+  ["problems", "/ui/problems", "crash-looping"],
   ["activity", "/ui/activity"],
   ["project", "/ui/project/shop"],
   ["apps", "/ui/apps", "Crash-looping", "Delayed"],

@@ -169,7 +169,7 @@ const steps = {
 
     await menu("Cluster");
     const problems = page.getByRole("region", { name: "Needs attention" });
-    await problems.getByText("panic: missing STRIPE_KEY").waitFor();
+    await problems.locator(".cause").getByText("panic: missing STRIPE_KEY").waitFor();
     await assertAccessible();
     await follow(problems, "/shop/web");
     await page.locator(".lead + .cause", { hasText: "panic: missing STRIPE_KEY" }).waitFor();
