@@ -83,7 +83,8 @@ fn shortfall_hold_s(state: &State, app: &App, serving: u32) -> Option<u64> {
     let awaits_verdict = state.running_canary(app).and_then(Canary::observed_since).is_some();
     let is_replacing = change.replaces && !change.settled && app.held.is_none() && !awaits_verdict;
     match serving {
-        _ if tally.old.unhealthy > 0 => Some(0),
+        // While an app is held at its earlier version, the tally counts that version as new.
+        _ if tally.old.unhealthy > 0 || (app.held.is_some() && tally.new.unhealthy > 0) => Some(0),
         0 if n_before == 0 => Some(GROWTH_HOLD_S),
         _ if serving >= n_before => None,
         _ if !is_replacing => Some(UNEXPLAINED_HOLD_S),

@@ -73,6 +73,9 @@ pub(super) const RECIPES: &[Recipe] = &[
 impl Scenario {
     /// Runs `/shop/db` with a primary and standbys, of which `n_synchronous` have caught up.
     pub fn replicate(&mut self, n_replicas: u32, n_synchronous: usize) {
+        for number in 1..=self.state.n_nodes() as u64 {
+            self.register(number, &[("protocol", "3"), ("rsync", "3.2.7"), ("restic", "0.14.0")]);
+        }
         let spec = model::AppSpec { instances: n_replicas, ..Self::resident(DB) };
         self.run(spec, &[POSTGRES, ("EKIDEN_REPLICA_COMMAND", "replica")]);
         step(self, ReplicationStep::Serve { system: 1 });

@@ -205,8 +205,7 @@ impl Scenario {
         self.now = self.now.plus_ms(1);
         let (index, time) = (self.state.index() + 1, START.plus_ms(self.now.0));
         let entry = Entry { index, time, moment: self.now, principal: Principal::Leader, command };
-        let described = format!("{:?}", entry.command);
-        self.state.apply(entry).unwrap_or_else(|rejected| panic!("{rejected}: {described}"));
+        self.state.apply(entry).unwrap_or_else(|rejected| panic!("entry {index} was rejected: {rejected}"));
     }
 
     fn plan(&mut self) {
