@@ -551,6 +551,7 @@ fn has_custom_media_type(endpoint: Endpoint) -> bool {
         Endpoint::Ping
             | Endpoint::DeploymentEvents
             | Endpoint::ErrorPage
+            | Endpoint::ProblemRunbook
             | Endpoint::Metrics
             | Endpoint::MetricsText
             | Endpoint::Events

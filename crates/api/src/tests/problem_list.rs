@@ -89,7 +89,7 @@ async fn a_token_sees_and_mutes_only_within_its_scope_and_role() {
     ] {
         assert_eq!(send(&api, token, MUTE, &mute(code, subject)).await.0, expected, "{token}: {code} of {subject}");
     }
-    for line in ["GET /v3/problems", "GET /metrics/prometheus"] {
+    for line in ["GET /v3/problems", "GET /v3/problems?app=/&refresh=true"] {
         let seen = send(&api, "pay", line, &Value::Null).await.1;
         assert!(seen.contains("app-down") && !seen.contains("/blog") && !seen.contains("node-lost"), "{seen}");
     }
@@ -146,5 +146,14 @@ async fn only_another_server_reads_the_status_without_a_token() {
         assert!(seen.state.is_some() == is_peer && seen.status != "unreachable", "{seen:?}");
         let error = leader.proxy.query(&address, "/v3/nodes", &http::HeaderMap::new()).await.unwrap_err();
         assert!(error.contains("401"), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn a_runbook_is_served_as_markdown() {
+    for (code, expected) in [("two-servers", 200), ("three-servers", 404)] {
+        let line = format!("GET /v3/problems/runbooks/{code}");
+        let (status, _, body) = TestApi::new().raw(&line, &[("accept", "text/markdown")], String::new()).await;
+        assert_eq!((status, body.starts_with(b"# two-servers")), (expected, expected == 200));
     }
 }
