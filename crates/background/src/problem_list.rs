@@ -4,7 +4,6 @@ mod probes;
 
 pub use probes::{ProbeTask, ServerQuery};
 
-use crate::notifications::Target;
 use crate::runner::{RunsOn, Task};
 use crate::{Error, TaskResults};
 use cluster::{ClusterTime, PathId, State};
@@ -137,7 +136,7 @@ impl ProblemTask {
             backups: backups.into_iter().map(|(app, report)| (app.id.clone(), report)).collect(),
             volume_usage: self.results.volume_usages.observed(),
             channel_errors: self.results.deliveries.channel_errors(state),
-            heartbeat_error: self.results.deliveries.status(state, &Target::Heartbeat).error,
+            heartbeat_error: self.results.deliveries.heartbeat_error(state),
             ..probed
         }
     }

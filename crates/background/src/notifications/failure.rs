@@ -25,7 +25,7 @@ pub enum Failure {
     Url(#[from] UrlError),
     #[error("no response within {} s", TIMEOUT.as_secs())]
     Timeout,
-    #[error("{reason}")]
+    #[error("connection error: {reason}")]
     Transport { reason: String },
     #[error("it responded with {status}{}", if .status.is_redirection() { ", and redirects are not followed" } else { "" })]
     Http { status: StatusCode, retry_after: Option<Duration> },

@@ -44,6 +44,10 @@ impl Deliveries {
             .collect()
     }
 
+    pub fn heartbeat_error(&self, state: &State) -> Option<String> {
+        self.status(state, &Target::Heartbeat).error
+    }
+
     pub(super) fn is_due(&self, state: &State, target: &Target, now: ClusterTime) -> bool {
         self.current(state, target).is_none_or(|status| status.retry_at <= now)
     }
