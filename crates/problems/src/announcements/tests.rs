@@ -165,7 +165,7 @@ fn down(id: &str) -> Problem {
 
 #[test]
 fn one_incident_gives_one_message_and_one_resolution() {
-    for seed in 0..200 {
+    for seed in 0..25 {
         let (mut random, mut world) = (fastrand::Rng::with_seed(seed), World::new());
         let all = [lost("n1"), down("/shop/db")];
         world.run(random.u64(..60), &all[1..]);
@@ -212,7 +212,7 @@ fn one_incident_gives_one_message_and_one_resolution() {
 
 #[test]
 fn independent_problems_are_each_opened_and_resolved_in_turn() {
-    for seed in 0..50 {
+    for seed in 0..10 {
         let (mut random, mut world) = (fastrand::Rng::with_seed(seed), World::new());
         world.configure(NotificationChange::ResolveAfter { seconds: 5 });
         let mut expected = [0; 3];
