@@ -42,6 +42,7 @@ enum ObjectKind {
     /// A preview environment, by its path below `/previews/`.
     Preview,
     Certificate,
+    Channel,
     ProblemCode,
     ProblemSubject,
     Context,
@@ -69,6 +70,7 @@ fn object_kind(path: &[String], arg: &Arg) -> Option<ObjectKind> {
     match name {
         "file" | "files" | "ca" | "acme_ca_file" | "packages" => return Some(ObjectKind::File),
         "source" | "destination" if path == ["cp"] => return Some(ObjectKind::File),
+        "channel" => return Some(ObjectKind::Channel),
         "context" => return Some(ObjectKind::Context),
         "host" if path.first().is_some_and(|it| it == "cert") => return Some(ObjectKind::Certificate),
         "node" | "host" => return Some(ObjectKind::Node),
@@ -162,6 +164,10 @@ async fn names(noun: ObjectKind) -> Result<Vec<String>> {
         ObjectKind::Certificate => {
             let (list, _) = session.request::<v3::CertificateList>(Request::get("/v3/certificates")).await?;
             list.certificates.into_iter().map(|it| it.name).collect()
+        }
+        ObjectKind::Channel => {
+            let (settings, _) = session.request::<v3::ClusterSettings>(Request::get("/v3/settings")).await?;
+            settings.notifications.channels.into_iter().map(|channel| channel.name).collect()
         }
         ObjectKind::App => {
             let (list, _) = session.request::<v2::AppList>(Request::get("/v2/apps")).await?;

@@ -50,6 +50,9 @@ fn message_and_heartbeat_survive_a_leader_change_and_a_restore() {
             if holds(&inbox) { Ok(()) } else { Err(format!("{inbox:?}")) }
         });
     };
+    for server in &world.servers {
+        eventually("every server responds", seconds(20), || crate::harness::http::get(server.cluster.http, "/ping"));
+    }
     let leader = world.leader();
     let cluster = world.servers[(leader + 1) % 3].cluster;
     let file = world.scratch.path("url");
@@ -59,7 +62,7 @@ fn message_and_heartbeat_survive_a_leader_change_and_a_restore() {
         let set = run_cli(&cluster, &["cluster", "settings", "set", &notify, &beat, "--projects=shop"]);
         if set.code == 0 { Ok(set) } else { Err(set.err) }
     });
-    assert!(set.err.contains("whsec_"), "{set:?}");
+    assert!(set.err.contains("whsec_") && set.out.contains("resolve after 5m"), "{set:?}");
 
     // Without nodes, the deployment fails at its deadline.
     let mut app = web("/shop/web", 1);

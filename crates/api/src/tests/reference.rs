@@ -23,7 +23,7 @@ const SECTIONS: [(&str, &[&str]); 16] = [
     ("Secrets and run policies", &["secrets", "policies"]),
     ("Volumes and data snapshots", &["volumes", "data", "imports", "moves", "backups", "verifications", "recovery"]),
     ("Replicated services", &["replicas", "switchovers"]),
-    ("Problems", &["problems"]),
+    ("Problems", &["problems", "notifications"]),
     ("Logs", &["logs"]),
     ("Events and resource usage", &["events", "stream", "stats"]),
     ("Cost and sizing", &["cost", "recommendations", "consolidation"]),

@@ -304,7 +304,7 @@ fn card(settings: &ClusterSettings) -> Card {
     if !notifications.channels.is_empty() {
         let names: Vec<&str> = notifications.channels.iter().map(|channel| channel.name.as_str()).collect();
         card.field("notify", names.join(", "));
-        card.field("resolve after", wire::time::format_seconds(notifications.resolve_after_seconds));
+        card.field("resolve after", crate::text::duration(Duration::from_secs(notifications.resolve_after_seconds)));
     }
     if let Some(url) = &notifications.ui_url {
         card.field("UI URL", url.clone());
