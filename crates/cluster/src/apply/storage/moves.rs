@@ -221,14 +221,17 @@ impl State {
     /// Checks that a volume can be moved now.
     pub fn check_movable(&self, source: &Reservation) -> Result<(), Rejected> {
         let (id, node) = (source.id, &source.node);
-        if source.retention().is_none() || !self.supports(RETAINED_MOVES) {
+        let is_retained = source.retention().is_some() && self.supports(RETAINED_MOVES);
+        if !is_retained {
             let Some(app) = self.live_app(&source.app).filter(|_| source.is_attached()) else {
                 return conflict(format!("volume {id} belongs to no app, and only an app's own volumes can be moved"));
             };
             self.check_admissible(OperationKind::Move, &app.id)?;
         }
         let app = &source.app;
-        if self.running_move(app).is_some() {
+        // The move of a retained volume has no claims, so the table does not decide it.
+        let other = if is_retained { self.running_move(app) } else { self.running_retained_move(app) };
+        if other.is_some() {
             return conflict(format!(
                 "a volume of {app} is being moved; wait for that, or run `ekiden volume move {app} --cancel`"
             ));
