@@ -55,8 +55,14 @@ fn idle(spec: AppSpec) -> Cluster {
 
 /// Runs a database with a synchronous standby, which it also returns.
 fn replicated() -> (Cluster, InstanceId) {
-    let mut cluster =
-        running(vec![AppSpec { instances: 2, ..labelled(dumped(), &[("EKIDEN_REPLICA_COMMAND", "replica")]) }]);
+    synchronized(running(vec![with_standby()]))
+}
+
+fn with_standby() -> AppSpec {
+    AppSpec { instances: 2, ..labelled(dumped(), &[("EKIDEN_REPLICA_COMMAND", "replica")]) }
+}
+
+fn synchronized(mut cluster: Cluster) -> (Cluster, InstanceId) {
     step_roles(&mut cluster, ReplicationStep::Serve { system: 1 }).unwrap();
     cluster.settle();
     let standby = *cluster.app(DB).replication.as_ref().unwrap().standbys.first().unwrap();

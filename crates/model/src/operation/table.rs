@@ -130,11 +130,11 @@ pub const fn can_meet(holder: OperationKind, newcomer: OperationKind) -> bool {
         (_, Start | Job) => holder.is_backup(),
         (Job, _) => matches!(newcomer, Move | Sleep),
         (Verification | Drain, Verification) | (Verification | Dump, Drain) | (Canary, Rotation) => true,
-        // A switchover needs a serving primary and a wake-up a sleeping app, and either state ends a failover.
+        // A sleeping service has no switchover or failover, and a switchover needs a primary that serves.
         (Verification | Drain, _)
         | (_, Verification | Drain)
-        | (Sleep, Sleep)
-        | (Wake, Wake)
+        | (Sleep, Sleep | Switchover)
+        | (Wake | Switchover, Wake)
         | (Failover, Switchover | Wake) => false,
         (Canary | Release, other) | (other, Canary | Release) => {
             matches!(other, Import | Restore | Move | Snapshot | Dump | Switchover | Failover)

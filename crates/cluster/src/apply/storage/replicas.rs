@@ -5,6 +5,7 @@ use crate::apply::Applier;
 use crate::command::Rejected;
 use crate::event::Event;
 use crate::scheduling::replica_status;
+use crate::state::format_version::OPERATIONS;
 use crate::state::replicas::{is_up, successors};
 use model::{
     App, AppId, Deployment, InstanceId, OperationKind, PathId, Promotion, PromotionCause, Replication,
@@ -44,7 +45,9 @@ impl Applier<'_> {
                 next.synchronous.remove(&standby);
             }
             (ReplicationStep::Demote { to }, ReplicationPhase::Serving)
-                if is_synchronous(to) && !self.state.must_wait(OperationKind::Switchover, id) =>
+                if is_synchronous(to)
+                    && !self.is_stopping(&app)
+                    && !self.state.must_wait(OperationKind::Switchover, id) =>
             {
                 next.phase = ReplicationPhase::Demoting { to };
             }
@@ -91,6 +94,8 @@ impl Applier<'_> {
         let is_serving = current.phase == ReplicationPhase::Serving && is_up(self.state, &app, current.primary);
         if is_confirmed && current.primary == to {
             conflict(format!("the primary of {id} is already on {node}"))
+        } else if self.is_stopping(&app) && is_confirmed && is_up(self.state, &app, current.primary) {
+            conflict(format!("{id} is stopping or going to sleep; try again when it runs"))
         } else if matches!(current.phase, ReplicationPhase::Demoting { .. })
             && let Err(refusal) = self.state.check_admissible(OperationKind::Switchover, id)
         {
@@ -117,6 +122,11 @@ impl Applier<'_> {
                  status {id}`, or add `--force`"
             ))
         }
+    }
+
+    /// The leader takes no step for such a service, so its primary would shut down without a successor.
+    fn is_stopping(&self, app: &App) -> bool {
+        app.desired_count() == 0 && self.state.supports(OPERATIONS)
     }
 
     /// The other replicas may have commits that `to` lacks, so they are kept as they are instead of following it.

@@ -84,3 +84,19 @@ fn restored_cluster_neither_discards_a_backup_nor_starts_a_queued_import() {
     assert_eq!((active(&cluster), cluster.state.void_backups().count()), (String::new(), 0));
     assert_eq!(cluster.app(DB).import, None);
 }
+
+#[test]
+fn database_that_waits_for_its_clients_to_stop_begins_no_switchover_or_dump() {
+    let (mut cluster, to) = synchronized(idle(with_standby()));
+    cluster.settle();
+    deploy(&mut cluster, vec![sharing::after(app(WEB, 1), DB)]);
+    cluster.wait(120_000);
+    sleep(&mut cluster).unwrap();
+    assert_eq!(cluster.wanted(DB).len(), 2);
+
+    let refusal = change(&mut cluster, VolumeChange::Switchover { app: id(DB), to, force: false }).unwrap_err();
+    assert!(refusal.to_string().contains("going to sleep"), "{refusal}");
+    assert_eq!(step_roles(&mut cluster, ReplicationStep::Demote { to }), Err(Rejected::NoChange));
+    back_up(&mut cluster).unwrap();
+    assert_eq!(active(&cluster), "sleep, sleep, dump after sleep");
+}
