@@ -92,8 +92,12 @@ impl Applier<'_> {
             app.avoided_nodes.renamed(from, &to);
             self.put_app(app);
         }
+        let has_instances = !node.instances.is_empty();
         self.delete_node(from);
         self.put_node_with_event(node);
+        if has_instances {
+            self.track_drain(&to);
+        }
     }
 
     pub(crate) fn mark_lost(&mut self, id: &NodeId) -> Result<(), Rejected> {

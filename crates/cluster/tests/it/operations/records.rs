@@ -100,3 +100,13 @@ fn database_that_waits_for_its_clients_to_stop_begins_no_switchover_or_dump() {
     back_up(&mut cluster).unwrap();
     assert_eq!(active(&cluster), "sleep, sleep, dump after sleep");
 }
+
+#[test]
+fn drain_has_a_record_after_its_node_is_renamed() {
+    let mut cluster = running(vec![owner(DB)]);
+    drain(&mut cluster);
+    let mut node = (*cluster.state.node(&volume(&cluster).1).unwrap().description).clone();
+    node.id = NodeId::new("renamed");
+    cluster.submit(Command::Register { node }).unwrap();
+    assert_eq!([active(&cluster), latest(&cluster, OperationKind::Drain).title()], ["drain", "drain of node renamed"]);
+}
