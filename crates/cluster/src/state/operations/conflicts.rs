@@ -50,7 +50,11 @@ impl State {
                 if !can_meet(holder.kind, kind) || !holds(holder, claim, app) || !is_ahead(holder, kind, own, subject) {
                     continue;
                 }
-                let decision = rule(holder.kind, kind);
+                let decision = match rule(holder.kind, kind) {
+                    // A queued import may wait for a migration that needs the lost database.
+                    Decision::Refuse if kind == Kind::Restore && holder.is_waiting() => Decision::Preempt,
+                    decision => decision,
+                };
                 if !app.is_some_and(|app| self.stands_aside(holder, app, kind, decision)) {
                     met.push((
                         Conflict { subject: subject.clone(), kind: holder.kind, operation: Some(holder.id) },

@@ -83,3 +83,13 @@ fn automatic_restore_reruns_only_a_migration_that_is_newer_than_its_backup() {
         assert_eq!(active(&cluster), "");
     }
 }
+
+#[test]
+fn import_that_waits_for_a_migration_does_not_block_an_automatic_restore() {
+    let mut cluster = migrating();
+    import(&mut cluster).unwrap();
+    restore_automatically(&mut cluster, Timestamp(5));
+    cluster.settle();
+    let outcomes = [OperationKind::Import, OperationKind::Restore].map(|kind| outcome(&cluster, kind));
+    assert_eq!(outcomes, ["preempted", "succeeded"]);
+}
