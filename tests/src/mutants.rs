@@ -226,6 +226,8 @@ pub enum Mutant {
     NeverFinishesBackups,
     /// No standby is promoted during a backup.
     FailoverWaitsForBackup,
+    /// The record of a move stays active after the move.
+    LeaksClaims,
 }
 
 impl Mutant {
@@ -332,13 +334,14 @@ impl Mutant {
         (Self::DeploysDuringDump, &["interruptions"], 1),
         (Self::NeverFinishesBackups, &["operations"], 1),
         (Self::FailoverWaitsForBackup, &["operations"], 1),
+        (Self::LeaksClaims, &["claims"], 1),
     ];
 
     /// The operations that show this bug, if it needs the workload of [`crate::sim::operations`].
     pub const fn focus(self) -> Option<Focus> {
         Some(match self {
             Self::ListsVoidBackups => Focus::Pair((Kind::Snapshot, Kind::Start)),
-            Self::SkipsLastCopy => Focus::Pair((Kind::Move, Kind::Deploy)),
+            Self::SkipsLastCopy | Self::LeaksClaims => Focus::Pair((Kind::Move, Kind::Deploy)),
             Self::ImportsDuringRelease => Focus::Unguarded((Kind::Release, Kind::Import)),
             Self::DeploysDuringDump => Focus::Unguarded((Kind::Dump, Kind::Deploy)),
             Self::NeverFinishesBackups => Focus::Pair((Kind::Dump, Kind::Move)),

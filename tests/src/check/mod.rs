@@ -11,6 +11,7 @@ mod backups;
 mod breaker;
 mod canaries;
 mod capacity;
+mod claims;
 mod constraints;
 mod contact;
 mod cordons;
@@ -337,6 +338,7 @@ impl Checks {
             Box::<diagnostics::Diagnostics>::default(),
             Box::<progress::Progress>::default(),
             Box::<app_status::AppStatus>::default(),
+            Box::<claims::Claims>::default(),
         ];
         Self { checks, violation: None }
     }
@@ -350,6 +352,7 @@ impl Checks {
             Box::<triggers::Triggers>::default(),
             Box::<hostnames::Hostnames>::default(),
             Box::<previews::Previews>::default(),
+            Box::<claims::Claims>::default(),
         ];
         Self { checks, violation: None }
     }
@@ -361,6 +364,7 @@ impl Checks {
             Box::<capacity::Capacity>::default(),
             Box::<environments::Environments>::default(),
             Box::<pruning::Pruning>::default(),
+            Box::<claims::Claims>::default(),
         ];
         Self { checks, violation: None }
     }
@@ -384,6 +388,7 @@ impl Checks {
             Box::<backups::Backups>::default(),
             Box::<schema::Schema>::default(),
             Box::<interruptions::Interruptions>::default(),
+            Box::<claims::Claims>::default(),
         ];
         Self { checks, violation: None }
     }

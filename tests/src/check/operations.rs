@@ -1,9 +1,8 @@
-//! Every operation ends, and leaves no claim, volume or stopped app behind. Recovery waits for nothing.
+//! Every operation ends, and leaves no volume or stopped app behind. Nothing delays a failover.
 
 use super::{Check, SimEvent};
 use crate::sim::machine::AppliedEntry;
-use cluster::{Command, OperationId, OperationKind, ReplicationStep, State, VolumeChange, VolumeRole};
-use std::collections::BTreeSet;
+use cluster::{Command, ReplicationStep, State, VolumeChange, VolumeRole};
 
 #[derive(Default)]
 pub(super) struct Operations;
@@ -17,7 +16,6 @@ impl Check for Operations {
         match fact {
             SimEvent::Applied { first: true, taken, .. } => {
                 check_promotion(taken)?;
-                check_waits(&taken.after)?;
                 check_volumes(&taken.after)
             }
             SimEvent::Quiescent { states, .. } => states.iter().try_for_each(|(_, state)| check_ended(state)),
@@ -34,29 +32,6 @@ fn check_promotion(taken: &AppliedEntry) -> Result<(), String> {
         && let Err(rejected) = &taken.result
     {
         return Err(format!("a failover of {app} was rejected: {rejected}"));
-    }
-    Ok(())
-}
-
-fn check_waits(state: &State) -> Result<(), String> {
-    for waiter in state.active_operations().filter(|operation| operation.is_waiting()) {
-        if matches!(waiter.kind, OperationKind::Failover | OperationKind::Restore | OperationKind::Wake) {
-            return Err(format!("the {} waits for {:?}", waiter.title(), waiter.waiting_for));
-        }
-        let (mut next, mut seen): (Vec<OperationId>, _) = (vec![waiter.id], BTreeSet::new());
-        while let Some(id) = next.pop() {
-            let Some(holder) = state.operation(id).filter(|holder| holder.is_active()) else {
-                return Err(format!("the {} waits for operation {id}, which has ended", waiter.title()));
-            };
-            // A deployment waits app by app, so it can finish with one while it waits for another.
-            if id == waiter.id || !holder.kind.is_deployment() {
-                let awaited = holder.waiting_for.iter().filter_map(|conflict| conflict.operation);
-                next.extend(awaited.filter(|id| seen.insert(*id)));
-            }
-        }
-        if seen.contains(&waiter.id) && !waiter.kind.is_deployment() {
-            return Err(format!("the {} waits for itself through {seen:?}", waiter.title()));
-        }
     }
     Ok(())
 }

@@ -135,6 +135,7 @@ pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
             result
         }
         Some(Mutant::TakesSpareVolume) => volumes::prefer_spare_volumes(state, entry),
+        Some(Mutant::LeaksClaims) => volumes::keep_claims_of_moves(state, entry),
         Some(Mutant::SkipsRetention) => volumes::skip_retention(state, entry),
         Some(Mutant::ForgetsLostVolumes) => volumes::forget_lost_volumes(state, entry),
         Some(Mutant::DropsFallbackVolumes) => volumes::drop_fallback_volumes(state, entry),

@@ -60,3 +60,16 @@ pub(super) fn forget_lost_volumes(state: &mut State, entry: Entry) -> Result<App
     }
     result
 }
+
+/// Applies an entry, and then makes the record of a move that has ended active again.
+pub(super) fn keep_claims_of_moves(state: &mut State, entry: Entry) -> Result<Applied, Rejected> {
+    let result = state.apply(entry);
+    let ended = state
+        .operations()
+        .find(|record| record.kind == cluster::OperationKind::Move && !record.is_active())
+        .map(|record| record.id);
+    if let Some(id) = ended {
+        *state = edit(state, |json| json["operations"][id.to_string()]["end"] = json!(null));
+    }
+    result
+}

@@ -207,6 +207,7 @@ fn every_checker_has_an_injected_bug() {
         "writes",
         "backups",
         "schema",
+        "claims",
         "interruptions",
         "operations",
     ];
