@@ -34,6 +34,8 @@ impl Check for Writes {
         }
         let volume = primary_volume(state).map(|volume| volume.id);
         let Some(contents) = volume.and_then(|volume| disks.contents(volume)) else {
+            // A volume on which no instance has started may be dropped.
+            self.timeline.take_if(|timeline| disks.acknowledged.get(timeline).is_none_or(Vec::is_empty));
             return self.timeline.map_or(Ok(()), |_| Err(format!("the database's volume {volume:?} has no data")));
         };
         let import = taken.and_then(ended_import).filter(|import| import.outcome == Some(ImportOutcome::Succeeded));

@@ -15,7 +15,7 @@ use cluster::{AppId, Command, Event, OperationKind as Kind, Rejected, State, nod
 use model::operation::OperationChange;
 use std::collections::{BTreeSet, VecDeque};
 
-/// A step that has not succeeded after this long is skipped.
+/// A step that has not succeeded after this long is skipped. Mixed runs give most steps a third of it.
 const PATIENCE_MS: u64 = 20_000;
 
 /// The pause between requests of one step.
@@ -131,7 +131,9 @@ impl Operator {
             }
             Step::Pause(ms) => waited_ms >= ms,
         };
-        if (is_finished || waited_ms >= PATIENCE_MS) && !world.faults_stopped {
+        let needs_fault = matches!(step, Step::Begin(Kind::Restore | Kind::Failover));
+        let patience_ms = if self.pair.is_some() || needs_fault { PATIENCE_MS } else { PATIENCE_MS / 3 };
+        if (is_finished || waited_ms >= patience_ms) && !world.faults_stopped {
             world.log(format_args!("step {step:?} ends, finished: {is_finished}"));
             self.steps.pop_front();
             self.progress = Progress { since: world.now, variant: world.rng.any(), ..Progress::default() };

@@ -14,7 +14,7 @@ const SEEDS_PER_PAIR: u64 = 100;
 /// What a run draws.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Focus {
-    /// Operations of all kinds, under random faults.
+    /// Operations of all kinds, in half of the runs under random faults.
     Mixed,
     /// One operation during another, with one server and only the faults that they need.
     Pair(Pair),
@@ -51,7 +51,8 @@ impl Focus {
     }
 
     pub(in crate::sim) fn options(self, rng: &mut Rng) -> Options {
-        let base = if self == Self::Mixed {
+        // Without random faults, more operations get far enough to meet.
+        let base = if self == Self::Mixed && rng.chance(500) {
             Options { n_members: 3, storm_ms: 180_000, ..Options::draw(rng) }
         } else {
             Options {
