@@ -7,6 +7,7 @@ use model::protocol::Usage;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 /// The read limit for a cgroup file.
@@ -226,9 +227,10 @@ fn container_root<'a>(group: &'a str, id: &str) -> &'a str {
 
 /// Returns the path of a process's network counters, or `None` if it uses the host network.
 fn network_of(pid: i32) -> io::Result<Option<PathBuf>> {
-    let name = |pid: &str| fs::read_link(format!("/proc/{pid}/ns/net"));
-    let is_own = name(&pid.to_string())? != name("self")?;
-    Ok(is_own.then(|| format!("/proc/{pid}/net/dev").into()))
+    // The file has one inode for each namespace. Unlike `/proc/PID/ns/net`, it is visible without root.
+    let path = PathBuf::from(format!("/proc/{pid}/net/dev"));
+    let has_own_network = fs::metadata(&path)?.ino() != fs::metadata("/proc/self/net/dev")?.ino();
+    Ok(has_own_network.then_some(path))
 }
 
 fn read(path: &Path) -> io::Result<String> {
