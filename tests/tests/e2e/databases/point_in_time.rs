@@ -112,6 +112,7 @@ fn a_dropped_table_is_restored_to_the_second_before() {
     wait_for_status(&project, "failed");
     assert!(project.exits(1, &["cluster", "doctor"]).out.contains("EkidenWalArchiveFailing"));
     fs::remove_file(&archives).and_then(|()| fs::rename(&away, &archives)).expect("repair the store");
+    wait_for_status(&project, "ok");
 
     project.exits(0, &["data", "import", DB, "--at", before, "--yes"]);
     assert_eq!(orders(&project, DB), "2000|2001000");
