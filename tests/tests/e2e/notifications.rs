@@ -62,7 +62,7 @@ fn message_and_heartbeat_survive_a_leader_change_and_a_restore() {
         let set = run_cli(&cluster, &["cluster", "settings", "set", &notify, &beat, "--projects=shop"]);
         if set.code == 0 { Ok(set) } else { Err(set.err) }
     });
-    assert!(set.err.contains("whsec_") && set.out.contains("resolve after 5m"), "{set:?}");
+    assert!(set.err.contains("whsec_") && set.out.contains("resolve after 5 m"), "{set:?}");
 
     // Without nodes, the deployment fails at its deadline.
     let mut app = web("/shop/web", 1);
