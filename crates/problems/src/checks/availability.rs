@@ -21,7 +21,14 @@ pub(super) const GROWTH_HOLD_S: u64 = 600;
 const INCIDENT_MS: u64 = 60_000;
 
 /// The problems of one app that explain those of the apps that depend on it.
-const OUTAGES: [Kind; 4] = [Kind::DataMissing, Kind::DataUnreachable, Kind::PrimaryMissing, Kind::AppDown];
+const OUTAGES: [Kind; 6] = [
+    Kind::DataMissing,
+    Kind::DataUnreachable,
+    Kind::PrimaryMissing,
+    Kind::VolumeUnwritable,
+    Kind::DatabaseRefusing,
+    Kind::AppDown,
+];
 
 pub(super) fn problems(input: Input<'_>, app: &App, summary: &AppSummary, status: StatusKind) -> Vec<Problem> {
     let (state, id) = (input.state, &app.id);

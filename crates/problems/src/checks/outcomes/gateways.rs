@@ -1,7 +1,8 @@
 //! Reports the gateways' ports that other gateways cannot use.
 
-use super::{Input, NAMED_MAX, some_of};
+use super::{Input, NAMED_MAX, some_of, with_dependencies};
 use crate::{Findings, Fix, Kind, Problem, Subject};
+use cluster::State;
 use model::outcomes::{PortFailure, Report};
 use model::{Node, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,7 +47,34 @@ pub(super) fn check<'a>(input @ Input { state, seen, .. }: Input<'a>, found: &mu
             found.add(problem.fix(Fix::manual(fix)).fix(Fix::runbook(Kind::GatewaysUnreachable)));
         }
     }
+    explain_callers(state, &unreachable, found);
     unreachable
+}
+
+/// Standbys reach their primary through the gateways, and so do health checks that use an app's dependencies.
+fn explain_callers(state: &State, unreachable: &BTreeSet<&NodeId>, found: &mut Findings) {
+    let down = found.problems.keys().filter(|(kind, _)| *kind == Kind::GatewayDown);
+    let down: BTreeSet<Subject> = down.map(|(_, node)| node.clone()).collect();
+    if down.is_empty() && unreachable.is_empty() {
+        return;
+    }
+    for problem in found.problems.values_mut() {
+        let Subject::App(id) = &problem.subject else { continue };
+        let Some(app) = state.app(id) else { continue };
+        let called = match problem.kind {
+            Kind::NoSynchronousStandby | Kind::ReplicaOutOfSync => vec![&**app],
+            Kind::AppDown | Kind::AppDegraded | Kind::AppCrashLooping => with_dependencies(state, app).split_off(1),
+            _ => continue,
+        };
+        let instances = called.into_iter().flat_map(|other| state.instances_of(other));
+        for node in instances.map(|instance| &instance.node).collect::<BTreeSet<_>>() {
+            if unreachable.contains(node) {
+                problem.causes.push((Kind::GatewaysUnreachable, Subject::Cluster));
+            } else if down.contains(&Subject::from(node)) {
+                problem.causes.push((Kind::GatewayDown, node.into()));
+            }
+        }
+    }
 }
 
 /// One report of each failing port and the nodes that make it, by whether the port is public, its node and its number.

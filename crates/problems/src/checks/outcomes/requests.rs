@@ -1,6 +1,6 @@
 //! Reports the apps whose requests keep failing, and links each to what may have caused that.
 
-use super::{Input, NAMED_MAX, PLANNED_HOLD_S, is_interrupted_by_plan, some_of};
+use super::{Input, NAMED_MAX, PLANNED_HOLD_S, is_interrupted_by_plan, some_of, with_dependencies};
 use crate::{Action, Findings, Fix, Kind, Problem, Severity, Subject};
 use cluster::State;
 use model::outcomes::{RequestFailure, RequestFault};
@@ -23,9 +23,6 @@ const RECONNECT_MS: u64 = 10_000;
 
 /// A deploy is a suspect for this long.
 const RECENT_DEPLOY_MS: u64 = 60 * 60 * 1000;
-
-/// How many direct and indirect dependencies are examined.
-const DEPENDENCIES_MAX: usize = 32;
 
 /// A gateway's report.
 struct Failing<'a> {
@@ -92,23 +89,6 @@ fn reports_by_app(Input { state, seen, now }: Input<'_>) -> BTreeMap<&AppId, Vec
         }
     }
     by_app
-}
-
-/// Returns the app, followed by the apps that it depends on.
-fn with_dependencies<'a>(state: &'a State, app: &'a App) -> Vec<&'a App> {
-    let (mut apps, mut n_visited) = (vec![app], 0);
-    while let Some(next) = apps.get(n_visited).copied() {
-        n_visited += 1;
-        for path in &next.current.spec.policy.dependencies {
-            let single = AppId::parse(path.as_str()).ok().and_then(|id| state.live_app(&id));
-            for other in single.into_iter().chain(state.apps_in(path)).take(DEPENDENCIES_MAX) {
-                if apps.len() <= DEPENDENCIES_MAX && !other.is_job() && apps.iter().all(|known| known.id != other.id) {
-                    apps.push(other);
-                }
-            }
-        }
-    }
-    apps
 }
 
 /// Returns since when the app has had a healthy instance, if it has one.

@@ -60,6 +60,19 @@ fn the_firewall_is_not_blamed_for_a_silent_gateway_or_a_lost_node() {
 }
 
 #[test]
+fn an_app_that_is_unhealthy_without_its_database_is_an_effect() {
+    let mut cluster = Scenario::healthy();
+    cluster.add_probed_database();
+    cluster.report_health(cluster.instance("/shop/web").0, model::Health::Unhealthy);
+    let mut refusing = cluster.clone();
+    refusing.refuse_connections();
+    assert_eq!(codes(&refusing.list()), [["database-refusing", "app-degraded"]]);
+    let (_, node) = cluster.instance("/shop/db");
+    cluster.block_port(1, node.as_str(), 4801);
+    assert_eq!(codes(&cluster.list()), [["gateways-unreachable", "app-degraded"]]);
+}
+
+#[test]
 fn one_failing_instance_is_named_with_the_command_that_replaces_it() {
     let mut cluster = Scenario::healthy();
     let (instance, _) = cluster.instance("/shop/web");
