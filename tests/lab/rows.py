@@ -24,7 +24,7 @@ REQUESTS = itertools.count()
 
 
 def fault():
-    for path in ["/tmp/fault", "/data/fault"]:
+    for path in ["/data/fault", "/tmp/fault"]:
         with contextlib.suppress(FileNotFoundError):
             return pathlib.Path(path).read_text().strip()
     return os.environ.get("FAULT")

@@ -110,7 +110,7 @@ pub(super) const FAULTS: [Fault; 30] = [
         inject: "in_volumes 3 'for file in */*/rows.db; do echo crash >${file%/*}/fault; done'",
         cause: ("app-crash-looping:/shop/notes", "/shop/notes"),
         fails_client: true,
-        repair: Script("in_volumes 3 'rm */*/fault'; ekiden app reset-backoff /shop/notes"),
+        repair: Script("in_volumes 3 'rm */*/fault'"),
     },
     Fault {
         name: "store-stalls",

@@ -1,4 +1,6 @@
 //! Injects each fault in turn. `FAULTS=a,b` selects some by name.
+//!
+//! A fault is repaired as soon as it is announced. `LENGTH` keeps it for that many seconds, which shows its late effects.
 
 use super::catalog::{FAULTS, Fault, Repair};
 use super::{POLL_INTERVAL, Setup, Shop, describe, problems};
@@ -51,6 +53,8 @@ impl Trial<'_> {
     fn run(&mut self) {
         self.script(self.fault.inject);
         let cause = self.watch();
+        let length = std::env::var("LENGTH").map_or(0, |text| text.parse().expect("LENGTH is a number"));
+        std::thread::sleep(seconds(length).saturating_sub(self.began.elapsed()));
         self.repair(cause.as_ref());
         if let Err(seen) = self.shop.await_calm() {
             self.errors.push(format!("it did not end: {seen}"));
