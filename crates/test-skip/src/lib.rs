@@ -15,3 +15,10 @@ pub fn skip(reason: &str) -> bool {
     assert!(status.is_ok_and(|status| status.success()), "this test must not be skipped: {reason}");
     false
 }
+
+/// Returns whether the test runs as root, and reports it as skipped if not.
+#[track_caller]
+pub fn has_root_for(action: &str) -> bool {
+    let user = Command::new("id").arg("-u").output().expect("run id");
+    user.stdout == b"0\n" || skip(&format!("{action} needs root"))
+}

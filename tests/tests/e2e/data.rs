@@ -4,7 +4,6 @@ use crate::harness::ekiden::{CliOutput, run_cli};
 use crate::harness::process::{run, stdout_of};
 use crate::harness::{Dev, Tool, docker, eventually, have, seconds};
 use std::fs;
-use std::os::unix::fs::MetadataExt as _;
 
 /// One database that is snapshotted from its volume, and one with dump and restore commands.
 const FILE: &str = r#"
@@ -26,17 +25,13 @@ apps:
 
 #[test]
 fn preview_imports_snapshot_and_rejects_broken_one() {
-    if !have(&[Tool::Docker, Tool::Restic]) {
+    if !have(&[Tool::Docker, Tool::Restic]) || !test_skip::has_root_for("setting the owners of files") {
         return;
     }
     docker::image_with_shell();
     let dev = Dev::start(&[]);
     let cluster = dev.cluster();
     let dir = tempfile::tempdir().expect("create temp dir");
-    if dir.path().metadata().expect("inspect temp dir").uid() != 0 {
-        test_skip::skip("restoring the owners of files needs root");
-        return;
-    }
     let file = dir.path().join("ekiden.yaml");
     fs::write(&file, FILE).expect("write app file");
     let does = |code: i32, args: &[&str]| -> CliOutput {
@@ -126,11 +121,7 @@ fn preview_imports_snapshot_and_rejects_broken_one() {
 
 #[test]
 fn neither_starting_commands_nor_a_crash_leave_a_container_paused() {
-    if !have(&[Tool::Docker, Tool::Restic]) {
-        return;
-    }
-    if stdout_of("id", &["-u"]).trim() != "0" {
-        test_skip::skip("only root can kill a command that Docker is starting");
+    if !have(&[Tool::Docker, Tool::Restic]) || !test_skip::has_root_for("killing a command in a container") {
         return;
     }
     docker::image_with_shell();
@@ -188,11 +179,7 @@ apps:
 
 #[test]
 fn snapshot_pauses_a_sharer_and_import_waits_for_it() {
-    if !have(&[Tool::Docker]) {
-        return;
-    }
-    if stdout_of("id", &["-u"]).trim() != "0" {
-        test_skip::skip("restoring the owners of files needs root");
+    if !have(&[Tool::Docker]) || !test_skip::has_root_for("setting the owners of files") {
         return;
     }
     docker::image_with_shell();
@@ -215,11 +202,7 @@ fn snapshot_pauses_a_sharer_and_import_waits_for_it() {
 
 #[test]
 fn cancelled_dump_is_killed_and_not_stored() {
-    if !have(&[Tool::Docker]) {
-        return;
-    }
-    if stdout_of("id", &["-u"]).trim() != "0" {
-        test_skip::skip("only root can kill a command in a container");
+    if !have(&[Tool::Docker]) || !test_skip::has_root_for("killing a command in a container") {
         return;
     }
     docker::image_with_shell();

@@ -97,7 +97,7 @@ fn assert_has_secret(task: &Task, value: &str) {
 
 #[test]
 fn secret_reaches_container_and_leaks_nowhere() {
-    if !have(&[Tool::Docker, Tool::Busybox]) {
+    if !have(&[Tool::Docker, Tool::Busybox]) || !test_skip::has_root_for("mounting") {
         return;
     }
     // Log at the most verbose level.

@@ -39,7 +39,7 @@ fn make_seeded_image() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn any_user_can_read_but_not_change_the_files() {
-    if !docker_is_available() {
+    if !docker_is_available() || !test_skip::has_root_for("setting the owners of files") {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
@@ -62,7 +62,7 @@ async fn any_user_can_read_but_not_change_the_files() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_a_new_volume_gets_the_files_and_owner_of_the_image() {
-    if !docker_is_available() {
+    if !docker_is_available() || !test_skip::has_root_for("setting the owners of files") {
         return;
     }
     make_seeded_image();

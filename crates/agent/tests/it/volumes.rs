@@ -37,7 +37,7 @@ fn staging_dirs(dir: &std::path::Path) -> Vec<std::path::PathBuf> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn mounts_validated_host_volumes_and_cleans_up() {
-    if !docker_is_available() {
+    if !docker_is_available() || !test_skip::has_root_for("mounting") {
         return;
     }
     let (scheduler, dir, node) = (Scheduler::new().await, tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());

@@ -141,6 +141,9 @@ fn mysql_template_works_with_mariadb() {
 
 #[test]
 fn redis_keeps_its_data() {
+    if !test_skip::has_root_for("setting the owners of files") {
+        return;
+    }
     keeps_its_data(&redis("redis"));
 }
 
