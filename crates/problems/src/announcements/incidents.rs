@@ -112,6 +112,9 @@ impl Timers {
         let resolve_after_ms = view.facts.state.node_defaults().notifications.resolve_after_s() * 1000;
         let (started, earlier) = (self.started, std::mem::take(&mut self.gone_since));
         for incident in incidents.iter_mut().filter(|incident| !is_new_leader || Some(incident.announced) > started) {
+            // The apps of a rebooted node seem healthy until its Docker daemon has started.
+            let is_ongoing = !keys(incident).all(|key| view.is_gone(key));
+            let pause_ms = if is_ongoing { PAUSE_MS } else { resolve_after_ms.min(PAUSE_MS) };
             let mut stays = |key: &String, wait_ms: u64| {
                 if !view.is_gone(key) {
                     return true;
@@ -121,7 +124,7 @@ impl Timers {
                 now.since_ms(since) < wait_ms
             };
             incident.causes.retain(|key| stays(key, resolve_after_ms));
-            incident.effects.retain(|key| stays(key, resolve_after_ms.min(PAUSE_MS)));
+            incident.effects.retain(|key| stays(key, pause_ms));
         }
     }
 }

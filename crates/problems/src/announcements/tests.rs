@@ -164,6 +164,17 @@ fn down(id: &str) -> Problem {
 }
 
 #[test]
+fn an_effect_that_pauses_stays_in_its_open_incident() {
+    let (mut world, all) = (World::new(), [lost("n1"), down("/shop/db"), down("/shop/web")]);
+    world.configure(NotificationChange::ResolveAfter { seconds: 5 });
+    world.run(40, &all);
+    world.run(15, &all[1..2]);
+    world.run(40, &all[1..]);
+    world.run(10, &[]);
+    assert_eq!(world.told(), ["problem.opened n1", "problem.resolved n1"]);
+}
+
+#[test]
 fn one_incident_gives_one_message_and_one_resolution() {
     for seed in 0..25 {
         let (mut random, mut world) = (fastrand::Rng::with_seed(seed), World::new());
