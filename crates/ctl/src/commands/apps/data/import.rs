@@ -172,6 +172,9 @@ impl ImportOptions {
     }
 
     async fn follow(&self, session: &mut Session<'_>, started: &v3::Import) -> Result<v3::Import> {
+        if started.status != "running" {
+            return Ok(started.clone());
+        }
         let app = &started.app;
         let ended =
             operations::until_ended(session, started.operation.as_deref(), Some(self.timeout), async |session, _| {
