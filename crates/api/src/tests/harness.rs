@@ -9,6 +9,7 @@ use cluster::{Command, Principal, Settings};
 use http::response::Parts;
 use http::{HeaderMap, Request};
 use http_body_util::BodyExt;
+use model::operation::OperationChange;
 use prometheus::Registry;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
@@ -110,6 +111,17 @@ impl TestApi {
         let response = self.call("POST /v2/apps", app).await;
         assert_eq!(response.status, 201, "{}", response.text);
         self.fake.settle();
+    }
+
+    /// Requests a snapshot, which the fake agent stores at once, and confirms it as the leader's task would.
+    pub(crate) async fn take_snapshot(&self, body: Value) -> TestResponse {
+        let response = self.call("POST /v3/data", body).await;
+        if let Some(id) = response.json()["operation"].as_str().map(|id| id.parse().unwrap()) {
+            for change in [OperationChange::Stored(id), OperationChange::Finish { id, failure: None }] {
+                self.fake.apply(Principal::Leader, Command::ChangeOperation { change: Box::new(change) }).unwrap();
+            }
+        }
+        response
     }
 
     /// Returns an app's task IDs.

@@ -77,8 +77,8 @@ async fn app_deleted_through_v2_is_restored_with_its_volume() {
 async fn import_is_validated_tracked_and_cancelled() {
     let world = setup().await;
     let route = |method: &str| format!("{method} /v3/imports/shop/db");
-    let taken = world.call("POST /v3/data", json!({ "app": "/shop/db" })).await.json();
-    world.call("POST /v3/data", json!({ "app": "/shop/db", "name": "/private/db" })).await;
+    let taken = world.take_snapshot(json!({ "app": "/shop/db" })).await.json();
+    world.take_snapshot(json!({ "app": "/shop/db", "name": "/private/db" })).await;
     for (body, status) in [
         (json!({}), 422),
         (json!({ "reset": true, "empty": true }), 422),
@@ -93,11 +93,11 @@ async fn import_is_validated_tracked_and_cancelled() {
     assert_eq!((&started["status"], &started["snapshot"]), (&json!("running"), &taken["id"]), "{started}");
     assert_eq!(statuses(&world).await, ["fallback", "importing"]);
     assert_eq!(world.call(&route("POST"), json!({ "empty": true })).await.json()["code"], "E0222");
-    assert_eq!(world.call("POST /v3/data", json!({ "app": "/shop/db" })).await.status, 409, "the data is incomplete");
+    assert_eq!(world.take_snapshot(json!({ "app": "/shop/db" })).await.status, 409, "the data is incomplete");
     world.fake.settle();
     assert_eq!(world.call(&route("GET"), Value::Null).await.json()["status"], "succeeded");
     assert_eq!(statuses(&world).await, ["retained", "in-use"]);
-    let later = world.call("POST /v3/data", json!({ "app": "/shop/db", "name": "/shop/later" })).await;
+    let later = world.take_snapshot(json!({ "app": "/shop/db", "name": "/shop/later" })).await;
     assert_eq!(later.status, 202, "a retained volume is not the app's data: {}", later.text);
 
     assert_eq!(world.call(&route("POST"), json!({ "reset": true })).await.json()["snapshot"], taken["id"]);
@@ -109,7 +109,7 @@ async fn import_is_validated_tracked_and_cancelled() {
 async fn recovery_names_the_import_that_the_cluster_accepts() {
     let world = setup().await;
     let steps = async || world.call("GET /v3/recovery?app=/shop", Value::Null).await.json()["steps"].clone();
-    let taken = world.call("POST /v3/data", json!({ "app": "/shop/db" })).await.json();
+    let taken = world.take_snapshot(json!({ "app": "/shop/db" })).await.json();
     let import = format!("ekiden data import /shop/db {}", taken["id"].as_str().unwrap());
     assert_eq!(steps().await, json!([]));
 
@@ -136,7 +136,7 @@ async fn recovery_names_the_import_that_the_cluster_accepts() {
 #[tokio::test]
 async fn recovery_advises_a_loss_of_data_only_after_every_store_was_read() {
     let world = setup().await;
-    world.call("POST /v3/data", json!({ "app": "/shop/db" })).await;
+    world.take_snapshot(json!({ "app": "/shop/db" })).await;
     let lost = world.fake.state().reservations().next().unwrap().node.clone();
     world.fake.apply(Principal::Leader, Command::MarkLost { node: lost.clone() }).unwrap();
     let state = world.fake.state();
@@ -187,7 +187,7 @@ async fn recovery_leads_back_to_the_newer_volume_after_a_vanished_one_was_restor
     let world = setup().await;
     let steps = async || world.call("GET /v3/recovery", Value::Null).await.json()["steps"].clone();
     let restore = async |volume: &Value| world.call("POST /v3/volumes/restore", json!({ "volumes": [volume] })).await;
-    world.call("POST /v3/data", json!({ "app": "/shop/db" })).await;
+    world.take_snapshot(json!({ "app": "/shop/db" })).await;
     world.call("POST /v3/imports/shop/db", json!({ "snapshot": "/shop/db" })).await;
     world.fake.settle();
     let all = volumes(&world).await;
@@ -217,7 +217,7 @@ async fn recovery_prefers_a_later_backup_and_the_vanished_volume_is_restored_onl
     let vanished = volumes(&world).await[0]["id"].clone();
     restore(json!({ "volumes": [vanished] })).await;
     world.fake.settle();
-    let backup = world.call("POST /v3/data", json!({ "app": "/shop/db" })).await.json()["id"].clone();
+    let backup = world.take_snapshot(json!({ "app": "/shop/db" })).await.json()["id"].clone();
     fail_start(
         &world,
         &vanished,
@@ -269,7 +269,7 @@ async fn name_with_snapshots_of_several_instances_leads_to_the_import_of_one_vol
         let mut imports = Vec::new();
         for volume in order.map(|n| &all[n]) {
             let request = json!({ "app": "/shop/db", "instance": volume["instance"] });
-            let taken = world.call("POST /v3/data", request).await.json();
+            let taken = world.take_snapshot(request).await.json();
             assert_eq!(taken["sourceVolume"], volume["id"]);
             imports.push([taken["id"].as_str(), volume["id"].as_str()].map(|id| id.unwrap().to_owned()));
         }
@@ -347,7 +347,7 @@ async fn cli_without_force_replaces_a_lost_volume_only_if_that_is_retained() {
         let world = setup().await;
         let settings = cluster::Settings { volume_retention_ms, ..world.fake.state().settings().clone() };
         world.fake.apply(Principal::Leader, Command::Configure { settings }).unwrap();
-        let taken = world.call("POST /v3/data", json!({ "app": "/shop/db" })).await.json();
+        let taken = world.take_snapshot(json!({ "app": "/shop/db" })).await.json();
         let node = world.fake.state().reservations().next().unwrap().node.clone();
         world.fake.apply(Principal::Leader, Command::MarkLost { node }).unwrap();
         let headers = [("content-type", "application/json"), ("user-agent", "ekiden/0.1.0")];

@@ -48,7 +48,9 @@ pub fn waiting(state: &State, now: ClusterTime) -> Vec<Waiting> {
 /// Explains why an app is missing instances, if it is.
 pub fn app(state: &State, app: &App, now: ClusterTime) -> Option<Waiting> {
     let count = rollout::missing(state, app, now);
-    (count > 0).then(|| rejections(state, app, count, now))
+    // The volume of an instance that a backup keeps running is no placement problem.
+    let awaits_backup = || app.current.spec.is_resident() && state.deployment_waits_on(app);
+    (count > 0 && !awaits_backup()).then(|| rejections(state, app, count, now))
 }
 
 /// Explains why nodes would reject `count` more instances of an app.
@@ -143,6 +145,14 @@ fn truncate(text: &str, bytes: usize) -> String {
 pub fn sentences(state: &State, app: &App, now: ClusterTime) -> Vec<String> {
     let id = &app.id;
     let mut sentences = Vec::new();
+    let own = state
+        .operations_of(id)
+        .filter(|operation| operation.deployment().is_some() && operation.deployment() == app.deployment);
+    for operation in own.filter(|operation| operation.kind != model::OperationKind::Release) {
+        let is_canary = operation.kind == model::OperationKind::Canary;
+        let conflicts = operation.waiting_for.iter().filter(|conflict| is_canary || conflict.subject.app() == Some(id));
+        sentences.extend(conflicts.map(|conflict| format!("{id}: waiting for {conflict}")));
+    }
     for job in app.awaited_jobs().into_iter().flatten().filter(|_| app.deployment.is_none()) {
         sentences.push(format!(
             "{id}: the new version has not started, because job {job} has not succeeded; check `ekiden logs {job}`, then \
@@ -151,14 +161,6 @@ pub fn sentences(state: &State, app: &App, now: ClusterTime) -> Vec<String> {
     }
     if let Some(waiting) = self::app(state, app, now).filter(|_| !pull_first::awaits_pull(state, app, now)) {
         sentences.push(sentence(state, app, &waiting, now));
-    }
-    let own = state
-        .operations_of(id)
-        .filter(|operation| operation.deployment().is_some() && operation.deployment() == app.deployment);
-    for operation in own.filter(|operation| operation.kind != model::OperationKind::Release) {
-        let is_canary = operation.kind == model::OperationKind::Canary;
-        let conflicts = operation.waiting_for.iter().filter(|conflict| is_canary || conflict.subject.app() == Some(id));
-        sentences.extend(conflicts.map(|conflict| format!("{id}: waiting for {conflict}")));
     }
     sentences.extend(pull_first::sentences(state, app, now));
     sentences.extend(canary_sentences(state, app, now));

@@ -71,7 +71,7 @@ fn env_var(cluster: &Cluster, app: &str, name: &str) -> String {
 /// Returns the state without counters and deployment history.
 fn comparable_state(cluster: &Cluster) -> Value {
     let mut state = serde_json::to_value(&cluster.state).unwrap();
-    let counters = ["index", "time", "moment", "newest_version", "next_service_port", "deployments"];
+    let counters = ["index", "time", "moment", "newest_version", "next_service_port", "deployments", "operations"];
     state.as_object_mut().unwrap().retain(|name, _| !counters.contains(&name.as_str()));
     state
 }

@@ -78,7 +78,7 @@ async fn pins_the_snapshot_that_is_newest_at_the_request() {
     let mut taken = Vec::new();
     for _ in 0..2 {
         world.fake.advance_ms(1000);
-        taken.push(world.call("POST /v3/data", json!({ "app": "/staging/db" })).await.json()["id"].clone());
+        taken.push(world.take_snapshot(json!({ "app": "/staging/db" })).await.json()["id"].clone());
         let body = json!({ "base": "/staging", "apps": { "db": { "data": "/staging/db" } } });
         let response = world.call("PUT /v3/environments/pr", body).await;
         assert_eq!(response.status, 202, "{}", response.text);

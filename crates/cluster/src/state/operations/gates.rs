@@ -17,9 +17,7 @@ impl State {
             return false;
         }
         match reason {
-            StopReason::Replaced | StopReason::Surplus | StopReason::Removed => {
-                self.deployment_of(app).is_some_and(|deployment| waits_on(deployment, &(&app.id).into()))
-            }
+            StopReason::Replaced | StopReason::Surplus | StopReason::Removed => self.deployment_waits_on(app),
             StopReason::Drained => self.running_backups(&app.id).into_iter().any(|(backup, source)| {
                 backup.kind == Kind::Dump
                     && source.instance == Some(instance)
@@ -27,6 +25,11 @@ impl State {
             }),
             _ => false,
         }
+    }
+
+    /// Returns whether the app's deployment leaves it alone until a backup has ended.
+    pub(crate) fn deployment_waits_on(&self, app: &App) -> bool {
+        self.deployment_of(app).is_some_and(|deployment| waits_on(deployment, &(&app.id).into()))
     }
 
     /// Returns what the app's launches wait for.
@@ -80,7 +83,12 @@ impl State {
         if !self.supports(OPERATIONS) {
             return self.move_blocker_before_operations(app);
         }
-        self.operation_for(Kind::Move, &app.id)?.waiting_for.first().cloned()
+        // A job says more than the deployment that runs it.
+        self.operation_for(Kind::Move, &app.id)?
+            .waiting_for
+            .iter()
+            .min_by_key(|conflict| conflict.kind != Kind::Job)
+            .cloned()
     }
 
     /// Returns whether the app has an operation of this kind that is waiting.
