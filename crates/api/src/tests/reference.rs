@@ -11,13 +11,14 @@ const BEGIN: &str = "<!-- BEGIN GENERATED: UPDATE_EXPECT=1 cargo test -p api --l
 const END: &str = "<!-- END GENERATED -->\n";
 
 /// The page's sections, each with the OpenAPI tags that it covers.
-const SECTIONS: [(&str, &[&str]); 16] = [
+const SECTIONS: [(&str, &[&str]); 17] = [
     ("Apps and instances", &["apps", "instances"]),
     (
         "Deployments",
         &["deploy", "plan", "apply", "directories", "drift", "rollback", "convert", "deployments", "images"],
     ),
     ("Routes, gateways and certificates", &["routes", "traffic", "gateways", "certificates"]),
+    ("Operations", &["operations"]),
     ("Locks", &["locks"]),
     ("Environments, releases and performance reports", &["environments", "releases", "flow", "perf"]),
     ("Secrets and run policies", &["secrets", "policies"]),
