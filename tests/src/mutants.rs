@@ -330,9 +330,9 @@ impl Mutant {
         (Self::SharesHostnames, &["hostnames"], 1),
         (Self::ListsVoidBackups, &["backups"], 1),
         (Self::SkipsLastCopy, &["writes"], 1),
-        (Self::ImportsDuringRelease, &["schema"], 1),
+        (Self::ImportsDuringRelease, &["schema"], 4),
         (Self::DeploysDuringDump, &["interruptions"], 1),
-        (Self::NeverFinishesBackups, &["operations"], 1),
+        (Self::NeverFinishesBackups, &["operations"], 3),
         (Self::FailoverWaitsForBackup, &["operations"], 1),
         (Self::LeaksClaims, &["claims"], 1),
     ];
