@@ -249,6 +249,9 @@ const MUTES: Capability = Capability(13);
 /// without it.
 pub const OPERATIONS: Capability = Capability(13);
 
+/// An image whose release command has not succeeded stays blocked when an app returns to it from another one.
+pub const BLOCKED_IMAGES: Capability = Capability(13);
+
 /// Adds canaries.
 pub(crate) const CANARIES: Capability = Capability(12);
 

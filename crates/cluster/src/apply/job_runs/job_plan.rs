@@ -6,7 +6,7 @@
 use crate::apply::Applier;
 use crate::apply::targets::{JobPlan, Target, Targets};
 use crate::command::Rejected;
-use crate::state::format_version::{BUILD_SOURCES, JOB_GATES};
+use crate::state::format_version::{BLOCKED_IMAGES, BUILD_SOURCES, JOB_GATES};
 use crate::state::layers;
 use model::{App, AppId, AppSpec, PathId, ReleaseCommand};
 use std::collections::{BTreeMap, BTreeSet};
@@ -150,7 +150,11 @@ impl Applier<'_> {
             }
             spec.depends_on(job) || (!app.current.spec.depends_on(job) && spec.run.image == app.current.spec.run.image)
         };
-        app.awaited_jobs().into_iter().flatten().filter(applies).cloned().collect()
+        let mut jobs: BTreeSet<AppId> = app.awaited_jobs().into_iter().flatten().filter(applies).cloned().collect();
+        if spec.run.image != app.current.spec.run.image && self.state.supports(BLOCKED_IMAGES) {
+            jobs.extend(releases_blocking_image(app, &spec.run.image));
+        }
+        jobs
     }
 
     /// Returns the definition with which an awaited job runs again, or `None` if `app` no longer needs it.
@@ -169,7 +173,10 @@ impl Applier<'_> {
         let job = requested.or(stored.map(|it| &it.current.spec)).filter(|it| it.is_unscheduled_job());
         let is_same_build = |job: &AppSpec| {
             let source = self.requested_build_source(id, targets).filter(|_| targets.cause.is_deploy_request());
-            let configured = self.state.live_app(&app.id).map(|it| it.current.configured);
+            let current = self.state.live_app(&app.id).map(|stored| &stored.current);
+            let current =
+                current.filter(|current| targets.cause.is_rollback() || current.spec.run.image == app.run.image);
+            let configured = current.map(|current| current.configured);
             job.run.image == app.run.image
                 || source.is_some_and(|source| app.build_source() == Some(source))
                 || configured.is_some_and(|version| self.state.is_release_of_build(job, app, version))
@@ -235,6 +242,16 @@ impl Applier<'_> {
             }
         }
     }
+}
+
+/// Returns the release jobs of other apps that an image waited for, if every version with that image is blocked.
+fn releases_blocking_image(app: &App, image: &str) -> Vec<AppId> {
+    let same = app.versions.values().filter(|version| version.spec.run.image == image);
+    let blocked: Option<Vec<_>> =
+        same.map(|version| Some((&version.spec, app.gate.blocked.get(&version.version)?))).collect();
+    let Some((spec, jobs)) = blocked.unwrap_or_default().pop() else { return Vec::new() };
+    let is_for_image = |job: &&AppId| !spec.depends_on(job) && job.release_owner().is_some_and(|owner| owner != app.id);
+    jobs.iter().filter(is_for_image).cloned().collect()
 }
 
 /// Whether both definitions have the same containers and the same release command.

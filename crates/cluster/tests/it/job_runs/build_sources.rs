@@ -81,3 +81,17 @@ fn two_apps_with_release_commands_wait_for_both() {
     exit(&mut cluster, "/shop/api-release", 0);
     assert_eq!((images(&cluster, "/shop/web").len(), images(&cluster, "/shop/api").len()), (2, 2));
 }
+
+#[test]
+fn image_of_a_failed_release_stays_blocked_after_a_later_deploy() {
+    let mut cluster = after_failed_release();
+    deploy(&mut cluster, project(3, 3));
+    exit(&mut cluster, JOB, 1);
+    let alone = Command::PutApps { apps: vec![(built(worker("worker:2")), Expect::Any)], force: true };
+    assert!(matches!(cluster.submit(alone), Err(Rejected::ReleaseCommand { .. })));
+
+    deploy(&mut cluster, project(2, 2));
+    assert_eq!(images(&cluster, WORKER), ["worker:1"]);
+    exit(&mut cluster, JOB, 0);
+    assert_eq!(images(&cluster, WORKER), ["worker:2"]);
+}
