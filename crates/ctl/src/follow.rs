@@ -281,7 +281,11 @@ impl Watched {
         self.is_running = seen.status == "running";
         self.outcome = verdict(&seen.status, seen.by);
         let is_certain = self.is_running && seen.paused.is_none() && self.has_certain_failure();
-        if is_certain && wait.on_certain_failure == OnCertainFailure::Stop {
+        // Only a user can give an app its data, so this applies to every version of the app file.
+        let lacks_data = self.diagnoses.iter().any(|diagnosis| diagnosis.kind == "data");
+        if is_certain && lacks_data && wait.on_certain_failure != OnCertainFailure::KeepWaiting {
+            self.outcome = Some(WatchOutcome::CannotPlace);
+        } else if is_certain && wait.on_certain_failure == OnCertainFailure::Stop {
             self.outcome = Some(WatchOutcome::CertainFailure);
         }
         if wait.fail_fast && self.outcome.is_none() {
