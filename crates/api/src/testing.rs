@@ -345,7 +345,9 @@ impl FakeControlPlane {
     pub fn settle(&self) {
         loop {
             self.plan();
-            let reports: Vec<_> = self.state().instances().filter_map(|it| Some((it.clone(), next(it)?))).collect();
+            let state = self.state();
+            let reachable = state.instances().filter(|instance| !state.is_unreachable(instance));
+            let reports: Vec<_> = reachable.filter_map(|instance| Some((instance.clone(), next(instance)?))).collect();
             if reports.is_empty() {
                 return;
             }
