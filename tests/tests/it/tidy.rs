@@ -441,6 +441,7 @@ mod bad_examples {
                 "control",
                 "http-client",
                 "model",
+                "problems",
                 "render",
                 "scheduler",
                 "test-skip",
