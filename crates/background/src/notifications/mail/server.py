@@ -38,7 +38,9 @@ async def serve(mode: str, pem_file: str) -> None:
     starttls = context if mode == "starttls" else None
 
     def session() -> Any:
-        return SMTP(Printer(), hostname="test", tls_context=starttls, authenticator=authenticate, auth_require_tls=False)
+        return SMTP(
+            Printer(), hostname="test", tls_context=starttls, authenticator=authenticate, auth_require_tls=False
+        )
 
     loop = asyncio.get_running_loop()
     server = await loop.create_server(session, "127.0.0.1", 0, ssl=context if mode == "tls" else None)
