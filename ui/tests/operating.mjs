@@ -180,7 +180,7 @@ browserTest("an admin adds, tests, edits and removes a channel, and sets the hea
   await button(dialog, "Turn off").click();
   await button(page, "Remove channel team").click();
   await button(dialog, "Remove").click();
-  await page.getByText("No channels, so nobody is notified.").waitFor();
+  await page.getByText("No channels are configured.").waitFor();
   assert.deepEqual(await settings(), { channels: [], resolveAfterSeconds: 60 });
 });
 

@@ -349,7 +349,7 @@ pub enum Command {
     },
     /// Records where images are stored, or removes unused ones.
     ChangeImages { change: model::ImageChange },
-    /// Records what a notification channel is told, or has received.
+    /// Records a queued or delivered notification.
     ChangeLedger { channel: String, change: Box<model::notification::LedgerChange> },
     /// Adds the time since the previous such entry to the cost history.
     RecordCosts {

@@ -143,7 +143,7 @@ pub struct State {
     /// The cluster settings.
     #[serde(default, skip_serializing_if = "model::is_default")]
     pub(crate) node_defaults: Arc<model::NodeDefaults>,
-    /// What each notification channel was told, by name.
+    /// The record of notifications, by channel name.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub(crate) ledgers: OrdMap<String, Arc<model::notification::Ledger>>,
     /// What each directory last applied, by object.
@@ -265,7 +265,7 @@ impl State {
         &self.node_defaults
     }
 
-    /// Returns what a notification channel was told. A scoped state has no ledgers.
+    /// Returns a channel's record of notifications. A scoped state has no ledgers.
     pub fn ledger(&self, channel: &str) -> Option<&model::notification::Ledger> {
         self.ledgers.get(channel).map(AsRef::as_ref)
     }

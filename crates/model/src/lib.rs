@@ -15,7 +15,7 @@
 //! | `servers` | The servers of the control plane, and the settings that they share |
 //! | [`operation`] | The records of long-running changes, and the table that decides their conflicts |
 //! | [`outcomes`] | The results of the probes that agents and gateways run |
-//! | [`notification`] | Notification channels, and what each was told |
+//! | [`notification`] | Notification channels, and the record of their messages |
 //! | [`protocol`] | The messages between servers and agents, and their limits and timing |
 //! | [`gateway`] | Routes, service names and the gateway's messages |
 

@@ -1,4 +1,4 @@
-//! Notification channels, and the record of what each was told (`docs/explanation/design/notifications.md`).
+//! Notification channels, and the record of their messages (`docs/explanation/design/notifications.md`).
 
 mod ledger;
 mod settings;

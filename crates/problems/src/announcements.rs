@@ -1,4 +1,4 @@
-//! Decides what each notification channel is told (`docs/explanation/design/notifications.md`).
+//! Decides which notifications each channel receives (`docs/explanation/design/notifications.md`).
 //!
 //! | Module | Purpose |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! What a channel was told, and what it has yet to receive. It holds keys and IDs, which are worded when they are sent.
+//! A channel's sent and pending notifications. It holds keys and IDs, which are worded when they are sent.
 
 use crate::{AppId, ClusterTime, DeploymentId, Timestamp};
 use serde::{Deserialize, Serialize};

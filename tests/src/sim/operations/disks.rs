@@ -29,7 +29,7 @@ pub struct Contents {
 
 #[derive(Debug, Default)]
 pub struct Disks {
-    /// The writes that clients were told are safe, each with its position.
+    /// The acknowledged writes, each with its position.
     pub acknowledged: BTreeMap<Timeline, Vec<(usize, u64)>>,
     /// The write that each instance of the release command made.
     pub migrations: BTreeMap<InstanceId, u64>,

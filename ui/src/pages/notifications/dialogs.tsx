@@ -54,7 +54,7 @@ function Channel({ existing, taken }: { existing?: NotificationChannel; taken: s
   const [projectText, setProjectText] = useState(existing?.projects.join(", ") ?? "");
   const [severity, setSeverity] = useState(existing?.severity ?? "warning");
   const projects = projectText.split(/[\s,]+/).filter(Boolean).map(absolute);
-  // The server would replace that channel's URL, which nobody can read back.
+  // The server would replace that channel's URL, which the API never returns.
   const isTaken = taken.includes(name);
   return (
     <Ask

@@ -34,7 +34,7 @@ export function NotificationsPage() {
 
 const Channels = ({ of: { channels } }: { of: NotificationSettings }) => (
   <Card title="Channels" aside={!mayEverywhere("admin") && "only admins can change them"}>
-    {channels.length === 0 ? <p class="muted">No channels, so nobody is notified. A channel sends problems, failed deploys and jobs, and failovers to Slack, Discord, ntfy, email or a webhook.</p> : (
+    {channels.length === 0 ? <p class="muted">No channels are configured. A channel sends problems, failed deploys and jobs, and failovers to Slack, Discord, ntfy, email or a webhook.</p> : (
       <Table label="Channels" rows={channels} keyOf={(channel) => channel.name} columns={[
         { title: "Name", cell: (channel) => <>{channel.name}<div class="hint">{channel.kind}</div></> },
         { title: "Receives", cell: (channel) => <>{SEVERITIES[channel.severity] ?? channel.severity}<div class="hint">{channel.projects.join(", ") || "all projects and the cluster"}</div></> },

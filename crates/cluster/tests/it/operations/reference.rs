@@ -3,7 +3,7 @@
 use cluster::OperationKind;
 use cluster::operation::{Decision, can_meet, decide};
 
-const HEADER: &str = "| A new | Waits for | Is refused during | Pre-empts | Runs beside |\n|---|---|---|---|---|\n";
+const HEADER: &str = "| New operation | Waits for | Is refused during | Pre-empts | Runs concurrently with |\n|---|---|---|---|---|\n";
 
 fn row(newcomer: OperationKind) -> String {
     let cells = [Decision::Wait, Decision::Refuse, Decision::Preempt, Decision::Run].map(|decision| {
