@@ -37,8 +37,6 @@ impl Applier<'_> {
         if is_rotation && !force {
             self.check_rotation(&path)?;
         }
-        // The rotation takes the place of the rollback.
-        let force = force || (is_rotation && self.preempt_idle_canaries(&path)?);
         let restart = restart || is_rotation;
         let users = self
             .state

@@ -34,18 +34,11 @@ impl Decision {
 /// Decides a pair. No arm has a wildcard, so a new kind does not compile without its row and column.
 pub const fn decide(holder: OperationKind, newcomer: OperationKind) -> Decision {
     match newcomer {
-        Deploy => match holder {
+        Deploy | Rotation => match holder {
             Deploy | Rotation => Decision::Refuse,
             Snapshot | Dump => Decision::Wait,
             Canary | Release | Import | Restore | Move | Verification | Switchover | Failover | Sleep | Wake
             | Drain | Start | Job => Decision::Run,
-        },
-        Rotation => match holder {
-            Deploy | Rotation => Decision::Refuse,
-            Snapshot | Dump => Decision::Wait,
-            Canary => Decision::Preempt,
-            Release | Import | Restore | Move | Verification | Switchover | Failover | Sleep | Wake | Drain | Start
-            | Job => Decision::Run,
         },
         // Neither a verdict nor a migration means anything while the database is being replaced.
         Canary | Release => match holder {
@@ -129,7 +122,7 @@ pub const fn can_meet(holder: OperationKind, newcomer: OperationKind) -> bool {
         (Start, _) => newcomer.is_backup(),
         (_, Start | Job) => holder.is_backup(),
         (Job, _) => matches!(newcomer, Move | Sleep),
-        (Verification | Drain, Verification) | (Verification | Dump, Drain) | (Canary, Rotation) => true,
+        (Verification | Drain, Verification) | (Verification | Dump, Drain) => true,
         // A sleeping service has no switchover or failover, and a switchover needs a primary that serves.
         (Verification | Drain, _)
         | (_, Verification | Drain)

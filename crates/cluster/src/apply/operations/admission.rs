@@ -3,13 +3,10 @@
 use crate::apply::Applier;
 use crate::command::Rejected;
 use crate::state::operations::conflicts::Meeting;
-use crate::state::operations::rule::rule;
 use model::operation::{Decision, OperationFailure, OperationOutcome, Subject, Work};
 use model::{
-    AppId, Canary, DeploymentId, ImportOptions, ImportSource, MoveFailure, MovePhase, Operation, OperationId,
-    OperationKind as Kind, PathId,
+    AppId, ImportOptions, ImportSource, MoveFailure, MovePhase, Operation, OperationId, OperationKind as Kind,
 };
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl Applier<'_> {
@@ -29,35 +26,6 @@ impl Applier<'_> {
     pub(crate) fn queue_import(&mut self, app: &AppId, source: Option<ImportSource>, options: ImportOptions) {
         let operation = self.draft_for(Kind::Import, app, Work::QueuedImport { source, options });
         self.begin_operation(operation);
-    }
-
-    /// Rolls back the deployments that keep a password from being rotated, if each only waits for a canary's traffic.
-    /// Returns whether it did.
-    pub(crate) fn preempt_idle_canaries(&mut self, password: &PathId) -> Result<bool, Rejected> {
-        let holders: BTreeSet<DeploymentId> =
-            self.state.restarted_for(password).iter().filter_map(|app| app.deployment).collect();
-        let parts = holders.iter().flat_map(|id| self.state.operations_in(*id));
-        let idle = parts.filter(|part| {
-            let canary = part.app().and_then(|id| self.state.running_canary(self.state.app(id)?));
-            part.kind == Kind::Canary
-                && rule(Kind::Canary, Kind::Rotation) == Decision::Preempt
-                && canary.is_some_and(Canary::lacks_traffic)
-        });
-        let idle: Vec<Arc<Operation>> = idle.cloned().collect();
-        if idle.is_empty() || holders.iter().any(|id| idle.iter().all(|canary| canary.deployment() != Some(*id))) {
-            return Ok(false);
-        }
-        for id in holders {
-            for app in self.active(id)?.changes.keys() {
-                self.state.check_scope(&self.principal, app)?;
-            }
-            self.roll_back(id)?;
-            let parts: Vec<OperationId> = self.state.operations_in(id).map(|part| part.id).collect();
-            for part in parts {
-                self.end_operation(part, OperationOutcome::Preempted(Kind::Rotation));
-            }
-        }
-        Ok(true)
     }
 
     /// Stores a new operation, which waits or takes its claims.

@@ -34,7 +34,7 @@ fn crash_during_a_switchover_does_not_fail_a_canary() {
 }
 
 #[test]
-fn rotation_rolls_back_a_canary_only_if_that_lacks_traffic() {
+fn rotation_is_refused_during_a_canary_even_if_that_lacks_traffic() {
     let path = PathId::parse("/shop/db-password").unwrap();
     let with_password = |mut spec: AppSpec| {
         spec.run.secrets = [("password".to_owned(), path.clone())].into();
@@ -60,10 +60,8 @@ fn rotation_rolls_back_a_canary_only_if_that_lacks_traffic() {
     };
     cluster.submit(Command::JudgeCanary { deployment, app: id(WEB), since, verdict: Box::new(verdict) }).unwrap();
     assert!(cluster.state.operation_deadline(latest(&cluster, OperationKind::Canary)).is_some());
-    cluster.submit(rotate).unwrap();
-    assert_eq!(active(&cluster), "rotation");
-    assert_eq!(outcome(&cluster, OperationKind::Canary), "preempted");
-    assert_eq!(cluster.app(WEB).current.spec.run.image, "v1");
+    assert!(matches!(cluster.submit(rotate), Err(Rejected::Locked { .. })));
+    assert_eq!(active(&cluster), "deploy, canary");
 }
 
 #[test]
