@@ -78,7 +78,7 @@ impl Focus {
             broken_node: None,
             orphans: false,
             consul: false,
-            // Wall-clock times name backups, and order them against migrations.
+            // Wall-clock times name backups.
             skew_ms: 0,
             clock_ms: 0,
             // Either would let a deployment replace another one without being forced.

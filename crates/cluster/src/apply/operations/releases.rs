@@ -2,10 +2,9 @@
 
 use crate::apply::Applier;
 use crate::apply::job_runs::jobs::AttemptResult;
-use model::operation::{Claim, Work};
-use model::{
-    App, AppId, DeploymentFailure, DeploymentId, Operation, OperationKind as Kind, RunCause, RunOutcome, Timestamp,
-};
+use crate::state::State;
+use model::operation::{Claim, OperationOutcome, Work};
+use model::{App, AppId, DeploymentFailure, DeploymentId, Operation, OperationKind as Kind, RunCause, RunOutcome};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -54,13 +53,17 @@ impl Applier<'_> {
         }
     }
 
-    /// Runs the release commands again that changed a database after the backup that it was restored from.
+    /// Runs the release commands of a restored database again, unless the log shows that its backup is newer.
     pub(super) fn rerun_releases(&mut self, database: &App) {
         let Some(source) = database.import.as_ref().and_then(|import| import.source.as_ref()) else { return };
+        let snapshot = Some(source.snapshot());
+        let backup = self.state.operations().find(|record| record.kind.is_backup() && record.snapshot() == snapshot);
         // This visits every app, but only once for each lost volume.
-        let undone = self.state.apps().filter_map(|job| Some((job, deployed_after(job, source.taken)?)));
-        let undone = undone.filter(|(job, _)| {
-            self.state.release_owner(&job.id).is_some() && self.state.databases_of(&job.id).contains(&database.id)
+        let undone = self.state.apps().filter_map(|job| Some((job, last_deployed(job)?)));
+        let undone = undone.filter(|(job, deployment)| {
+            self.state.release_owner(&job.id).is_some()
+                && self.state.databases_of(&job.id).contains(&database.id)
+                && !backup.is_some_and(|backup| succeeded_before(self.state, &job.id, *deployment, backup))
         });
         let undone: Vec<(AppId, DeploymentId)> = undone.map(|(job, deployment)| (job.id.clone(), deployment)).collect();
         for (job, deployment) in undone {
@@ -71,11 +74,23 @@ impl Applier<'_> {
     }
 }
 
-/// Returns the deployment of an idle job's last successful run, if that ended after `time`.
-fn deployed_after(job: &App, time: Timestamp) -> Option<DeploymentId> {
+/// Returns the deployment of an idle job's last successful run.
+fn last_deployed(job: &App) -> Option<DeploymentId> {
     let runs = job.runs.as_ref().filter(|runs| runs.open.is_none() && !job.is_stopped())?;
     runs.past.iter().rev().find_map(|run| match (run.cause, run.end.as_ref()?) {
-        (RunCause::Deployed(id), end) if end.outcome == RunOutcome::Succeeded && end.at >= time => Some(id),
+        (RunCause::Deployed(id), end) if end.outcome == RunOutcome::Succeeded => Some(id),
         _ => None,
     })
+}
+
+/// Returns whether the last run of a deployment's release command succeeded before a backup was requested. This compares
+/// positions in the log, because the clocks of two leaders can disagree.
+fn succeeded_before(state: &State, job: &AppId, deployment: DeploymentId, backup: &Operation) -> bool {
+    let last = state.operations().filter(|record| record.kind == Kind::Release).rfind(|release| match release.work {
+        Work::Deployment(id) => id == deployment,
+        // The rerun after an earlier restore.
+        _ => release.app() == Some(job) && release.id.index() > deployment.index(),
+    });
+    let end = last.and_then(|release| release.end.as_ref());
+    end.is_some_and(|end| end.outcome == OperationOutcome::Succeeded && end.entry < backup.id.index())
 }

@@ -24,6 +24,16 @@ fn restore_automatically(cluster: &mut Cluster, taken: Timestamp) {
     change(cluster, VolumeChange::ReplaceLost { volume, source }).unwrap();
 }
 
+/// Takes a backup while the leader's clock is off by this much, and returns the backup's time.
+fn back_up_with_skew(cluster: &mut Cluster, skew_ms: i64) -> Timestamp {
+    let (name, at) = (PathId::from(&id(DB)), Timestamp(cluster.now.saturating_add_signed(skew_ms)));
+    let volume = Some(volume(cluster).0);
+    let request = BackupRequest { app: id(DB), name, at, volume, instance: None, keep: 1, due: None };
+    let backup = submit(cluster, OperationChange::BeginBackup(request)).unwrap().operation.unwrap();
+    complete(cluster, backup);
+    at
+}
+
 #[test]
 fn import_waits_for_a_migration_and_its_rollout_while_backups_go_on() {
     let mut cluster = migrating();
@@ -68,12 +78,13 @@ fn automatic_restore_fails_the_deployment_of_a_migration() {
 }
 
 #[test]
-fn automatic_restore_reruns_only_a_migration_that_is_newer_than_its_backup() {
+fn automatic_restore_reruns_only_a_migration_that_is_newer_than_its_backup_whatever_the_clocks_say() {
     for (is_backup_older, expected) in [(true, 2), (false, 1)] {
         let mut cluster = migrating();
+        let older = back_up_with_skew(&mut cluster, 3_600_000);
         exit(&mut cluster, JOB, 0);
-        let taken = if is_backup_older { Timestamp(5) } else { cluster.state.time() };
-        restore_automatically(&mut cluster, taken);
+        let newer = back_up_with_skew(&mut cluster, -500);
+        restore_automatically(&mut cluster, if is_backup_older { older } else { newer });
         cluster.settle();
         assert_eq!(n_runs(&cluster, JOB), expected);
         if is_backup_older {
@@ -92,4 +103,14 @@ fn import_that_waits_for_a_migration_does_not_block_an_automatic_restore() {
     cluster.settle();
     let outcomes = [OperationKind::Import, OperationKind::Restore].map(|kind| outcome(&cluster, kind));
     assert_eq!(outcomes, ["preempted", "succeeded"]);
+}
+
+#[test]
+fn automatic_restore_reruns_a_migration_if_its_backup_has_no_record() {
+    let mut cluster = migrating();
+    exit(&mut cluster, JOB, 0);
+    let taken = cluster.state.time().plus_ms(1_000);
+    restore_automatically(&mut cluster, taken);
+    cluster.settle();
+    assert_eq!(n_runs(&cluster, JOB), 2);
 }
