@@ -62,7 +62,7 @@ impl Applier<'_> {
         let undone = self.state.apps().filter_map(|job| Some((job, last_deployed(job)?)));
         let undone = undone.filter(|(job, deployment)| {
             self.state.release_owner(&job.id).is_some()
-                && self.state.databases_of(&job.id).contains(&database.id)
+                && self.state.possible_databases_of(&job.id).contains(&database.id)
                 && !backup.is_some_and(|backup| succeeded_before(self.state, &job.id, *deployment, backup))
         });
         let undone: Vec<(AppId, DeploymentId)> = undone.map(|(job, deployment)| (job.id.clone(), deployment)).collect();

@@ -4,7 +4,7 @@ use super::*;
 use crate::job_runs::release_commands::{self, JOB, exit, n_runs};
 use crate::storage::sharing::after;
 use crate::support::constrained;
-use cluster::{ImportSource, Operator, Timestamp};
+use cluster::{Ciphertext, ImportSource, Operator, Timestamp};
 
 fn web(tag: &str) -> AppSpec {
     let spec = labelled(after(release_commands::web(tag), DB), &[("EKIDEN_DEPLOYMENT_DEADLINE", "0")]);
@@ -113,4 +113,20 @@ fn automatic_restore_reruns_a_migration_if_its_backup_has_no_record() {
     restore_automatically(&mut cluster, taken);
     cluster.settle();
     assert_eq!(n_runs(&cluster, JOB), 2);
+}
+
+#[test]
+fn migration_with_a_secret_claims_the_running_databases_of_its_group() {
+    for (has_secret, expected) in [(true, "deploy, release, import after release"), (false, "deploy, release, import")]
+    {
+        let mut cluster = running(vec![owner(DB), owner("/blog/db"), AppSpec { instances: 0, ..owner("/shop/old") }]);
+        let (path, sealed) = (PathId::parse("/shop/database-url").unwrap(), Ciphertext::new(vec![1]));
+        cluster.submit(Command::SetSecret { path: path.clone(), sealed, restart: false, force: false }).unwrap();
+        let mut web = release_commands::web("v1");
+        web.run.secrets.extend(has_secret.then(|| ("url".to_owned(), path)));
+        deploy(&mut cluster, vec![web]);
+        import(&mut cluster).unwrap();
+        assert_eq!(active(&cluster), expected);
+        assert_eq!(latest(&cluster, OperationKind::Release).claims.len(), usize::from(has_secret));
+    }
 }
