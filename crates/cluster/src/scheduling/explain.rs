@@ -48,9 +48,8 @@ pub fn waiting(state: &State, now: ClusterTime) -> Vec<Waiting> {
 /// Explains why an app is missing instances, if it is.
 pub fn app(state: &State, app: &App, now: ClusterTime) -> Option<Waiting> {
     let count = rollout::missing(state, app, now);
-    // The volume of an instance that a backup keeps running is no placement problem.
-    let awaits_backup = || app.current.spec.is_resident() && state.deployment_waits_on(app);
-    (count > 0 && !awaits_backup()).then(|| rejections(state, app, count, now))
+    // An instance that a backup keeps running still has the volume, port or memory that its replacement needs.
+    (count > 0 && !state.deployment_waits_on(app)).then(|| rejections(state, app, count, now))
 }
 
 /// Explains why nodes would reject `count` more instances of an app.

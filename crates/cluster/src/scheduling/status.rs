@@ -254,6 +254,9 @@ impl<'a> Facts<'a> {
     /// Counts the nodes' reasons for rejecting a due launch. Returns `None` if no launch is due or a node fits.
     fn declined(&self) -> Option<BTreeMap<Reason, u32>> {
         let Self { state, app, now, .. } = *self;
+        if state.deployment_waits_on(app) {
+            return None;
+        }
         let after_stops = pull_first::after_held_stops(state, app, now);
         let state = after_stops.as_ref().unwrap_or(state);
         if rollout::missing(state, app, now) == 0 || rollout::decide(state, app, now).launch == 0 {

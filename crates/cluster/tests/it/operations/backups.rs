@@ -3,10 +3,11 @@
 use super::*;
 use crate::job_runs::release_commands::job;
 use crate::storage::sharing::{WORKER, mounting};
-use crate::support::{app, image};
+use crate::support::{app, constrained, image, port, upgrade};
 use cluster::OperationKind::{Deploy, Dump, Snapshot};
+use cluster::scheduling::{explain, status};
 use cluster::testing::conflicts;
-use cluster::{CordonOptions, MoveStep};
+use cluster::{CordonOptions, HostPortSpec, MoveStep, Operator};
 
 fn assert_void(cluster: &mut Cluster, backup: OperationId) {
     assert_eq!(submit(cluster, OperationChange::Stored(backup)), Err(Rejected::NoChange));
@@ -177,4 +178,28 @@ fn import_is_queued_behind_a_snapshot_and_refuses_what_a_running_one_would() {
     assert!(matches!(back_up(&mut cluster), Err(Rejected::InProgress(_))));
     cluster.settle();
     assert_eq!([outcome(&cluster, Snapshot), outcome(&cluster, OperationKind::Import)], ["succeeded"; 2]);
+}
+
+#[test]
+fn deploy_that_needs_the_volume_or_port_of_a_dumped_instance_names_the_dump() {
+    let mut with_port = labelled(upgrade(app(DB, 1), 0, 100), &[("EKIDEN_DUMP", "dump")]);
+    with_port.run.ports[0] = port(HostPortSpec::Fixed(31_005));
+    for spec in [dumped(), constrained(with_port, &[("hostname", Operator::Like, Some("n1"))])] {
+        let mut cluster = running(vec![spec.clone()]);
+        let (name, at) = (PathId::from(&id(DB)), cluster.state.time());
+        let volume = spec.is_resident().then(|| volume(&cluster).0);
+        let request = BackupRequest { app: id(DB), name, at, volume, instance: None, keep: 1, due: None };
+        let dump = submit(&mut cluster, OperationChange::BeginBackup(request)).unwrap().operation.unwrap();
+        cluster.submit(Command::RestartApp { app: id(DB), force: false }).unwrap();
+
+        let (state, db) = (&cluster.state, cluster.app(DB));
+        assert_eq!(
+            explain::sentences(state, db, state.moment()),
+            ["/shop/db: waiting for the dump of /shop/db", "/shop/db: 1 instance is waiting to be replaced"]
+        );
+        assert_eq!(status::of(state, db, state.moment()).word.name(), "deploying");
+        complete(&mut cluster, dump);
+        cluster.settle();
+        assert_eq!(active(&cluster), "");
+    }
 }
