@@ -88,6 +88,10 @@ impl Applier<'_> {
             self.track_promotion(&id);
             self.track_app(&id);
         }
+        // Their apps may be gone.
+        for id in self.state.retained_moves.clone().keys() {
+            self.track_app(id);
+        }
         for node in self.state.lookups.draining.clone() {
             self.track_drain(&node);
             self.track_node(&node);
