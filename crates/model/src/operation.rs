@@ -15,7 +15,7 @@ pub use outcome::{OperationEnd, OperationFailure, OperationOutcome};
 pub use table::{Decision, can_meet, decide};
 pub use work::{Backup, BackupRequest, BackupSource, BackupStage, OperationChange, VerificationRequest, Work};
 
-use crate::{App, AppId, ClusterTime, DeploymentId, NodeId, OperationId, PathId, SnapshotName, Timestamp};
+use crate::{App, AppId, ClusterTime, DeploymentId, InstanceId, NodeId, OperationId, PathId, SnapshotName, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
@@ -38,7 +38,7 @@ pub struct Operation {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub by: String,
     pub requested_at: Timestamp,
-    /// When it last began to wait or to run.
+    /// When it last began to wait, to run or to restart its apps.
     pub since: ClusterTime,
     /// Whether it has had to wait at any time.
     #[serde(default, skip_serializing_if = "crate::is_default")]
@@ -46,6 +46,9 @@ pub struct Operation {
     /// Empty unless it is waiting.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waiting_for: Vec<Conflict>,
+    /// The volume that an import or move has switched to. It then has no claims, and ends when its apps are healthy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restarts_on: Option<InstanceId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<OperationEnd>,
 }
@@ -115,6 +118,15 @@ impl Operation {
 
     pub const fn is_running(&self) -> bool {
         self.is_active() && !self.is_waiting()
+    }
+
+    /// Returns whether it has switched volumes, and only its apps' restart remains.
+    pub const fn is_restarting(&self) -> bool {
+        self.is_active() && self.restarts_on.is_some()
+    }
+
+    pub const fn is_cancellable(&self) -> bool {
+        self.is_active() && self.kind.is_cancellable() && !self.is_restarting()
     }
 
     pub fn outcome(&self) -> Option<&OperationOutcome> {

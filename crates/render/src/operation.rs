@@ -1,7 +1,7 @@
 //! Renders operations. Their progress comes from each kind's own state.
 
 use crate::volume;
-use cluster::{App, ClusterTime, Deployment, Operation, OperationKind as Kind, State};
+use cluster::{App, AppId, ClusterTime, Deployment, Operation, OperationKind as Kind, State};
 use model::operation::{BackupStage, OperationFailure, OperationOutcome, Resource, Work};
 use wire::{time, v3};
 
@@ -48,19 +48,20 @@ pub fn operation(state: &State, operation: &Operation, now: ClusterTime) -> v3::
                 operation: conflict.operation.map(|id| id.to_string()),
             })
             .collect(),
+        restarting: state.restarting_apps(operation).iter().map(ToString::to_string).collect(),
         progress: operation.is_active().then(|| progress(state, operation, deployment, app)).flatten(),
         by: (!operation.by.is_empty()).then(|| operation.by.clone()),
         requested_at: time::print(operation.requested_at),
         deadline: deadline.map(|at| time::print(wall_clock(at))),
         ended_at: operation.end.as_ref().map(|end| time::print(end.at)),
         stuck: deadline.is_some_and(|at| at <= now),
-        cancellable: operation.is_active()
-            && operation.kind.is_cancellable()
+        cancellable: operation.is_cancellable()
             && deployment.is_none_or(|deployment| deployment.observes_until.is_none()),
     }
 }
 
-/// Renders an app's latest import. One that is queued counts as running, so that no client takes it for finished.
+/// Renders an app's latest import. It counts as running while it is queued or its sharers restart, so that no client
+/// takes it for finished.
 pub fn latest_import(state: &State, app: &App) -> Option<v3::Import> {
     let started = app.import.as_ref().map(|import| import.entry);
     let record = state.operations().rfind(|operation| {
@@ -87,6 +88,10 @@ pub fn latest_import(state: &State, app: &App) -> Option<v3::Import> {
         },
         _ => volume::import(state, app, app.import.as_ref()?),
     };
+    if let Some(record) = record.filter(|record| record.is_restarting()) {
+        "running".clone_into(&mut import.status);
+        import.progress = activity(state, record, None, Some(app));
+    }
     // It keeps its ID when it leaves the queue.
     if let Some(record) = record.filter(|record| record.has_waited) {
         import.id = record.id.index().to_string();
@@ -104,6 +109,10 @@ fn activity(
 ) -> Option<String> {
     let text = match operation.kind {
         _ if deployment.is_some_and(|deployment| deployment.paused.is_some()) => "paused",
+        _ if operation.is_restarting() => {
+            let apps: Vec<&str> = state.restarting_apps(operation).into_iter().map(AppId::as_str).collect();
+            return Some(format!("waiting for {} to be healthy", apps.join(", ")));
+        }
         Kind::Deploy | Kind::Rotation => {
             return Some(format!("step {} of {}", deployment?.step, deployment?.n_steps()));
         }
@@ -112,6 +121,7 @@ fn activity(
         Kind::Release => "holding its databases until the rollout ends",
         Kind::Import | Kind::Restore if app?.is_stopped() => "loads the data when the app starts",
         Kind::Import | Kind::Restore => return volume::import(state, app?, app?.running_import()?).progress,
+        Kind::Move if operation.claims.is_empty() => "copying a retained volume",
         Kind::Move if app?.finishing_move().is_some() => "copying the last changes",
         Kind::Move => "copying while the app runs",
         Kind::Snapshot | Kind::Dump if operation.backup()?.stage == BackupStage::Stored => "stored",
@@ -143,7 +153,7 @@ fn progress(
             let canary = state.running_canary(app?)?;
             (usize::from(canary.step), canary.policy.steps.len(), "steps")
         }
-        Kind::Import | Kind::Restore => {
+        Kind::Import | Kind::Restore if !operation.is_restarting() => {
             let import = app?.running_import()?;
             (
                 import.loaded.len(),

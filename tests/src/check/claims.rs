@@ -36,6 +36,7 @@ fn check_records(state: &State) -> Result<(), String> {
         return Err(format!("{work:?} is in progress without a record"));
     }
     let leaked = state.active_operations().find(|record| match (&record.work, record.subject.node()) {
+        _ if record.is_restarting() => !record.claims.is_empty() || state.restarting_apps(record).is_empty(),
         (Work::Deployment(_) | Work::Import { .. } | Work::Move { .. }, _) => !running.contains(&record.work),
         (_, Some(node)) => state.node(node).is_none_or(|node| !node.drains() || node.instances.is_empty()),
         _ => false,

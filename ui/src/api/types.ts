@@ -1514,6 +1514,8 @@ export interface Operation {
   claims: OperationClaim[];
   /** The changes that it waits for. */
   waitingFor: OperationConflict[];
+  /** The apps that are not healthy yet on the volume that an import or move has switched to. */
+  restarting?: string[];
   /** How far it is, if that can be counted. */
   progress?: OperationProgress | null;
   /** The user who asked for it. Absent if the cluster began it. */

@@ -68,7 +68,7 @@ fn find<'a>(state: &'a State, request: &Request) -> Result<&'a Operation, Error>
 fn report(api: &Api, state: &State, operation: &Operation) -> v3::Operation {
     let mut rendered = render::operation(state, operation, api.control.moment());
     let Work::Move { target } = operation.work else { return rendered };
-    match api.moves.of(target).filter(|_| operation.is_running()) {
+    match api.moves.of(target).filter(|_| operation.is_running() && !operation.is_restarting()) {
         Some(Activity::Waiting(reason)) => rendered.detail = Some(reason),
         Some(Activity::Copying(copy)) if copy.received_bytes > 0 => {
             let (done, total) = (copy.received_bytes.min(copy.changed_bytes), copy.changed_bytes);

@@ -45,6 +45,7 @@ impl Applier<'_> {
             for app in &apps {
                 self.track_app(app);
             }
+            self.track_watched();
             while let Some(subject) = self.changed_claims.pop_first() {
                 self.review_waiters(&subject);
             }

@@ -6,6 +6,7 @@ pub(crate) mod conflicts;
 mod deadlines;
 mod gates;
 pub(crate) mod index;
+mod restarts;
 pub(crate) mod rule;
 
 use crate::state::State;
@@ -48,10 +49,16 @@ impl State {
         self.operations_of(app).find(|operation| matches!(operation.work, Work::QueuedImport { .. }))
     }
 
-    /// Returns the active operation of this kind that changes a subject.
+    /// Returns the active operation of this kind that changes a subject, unless only a restart remains.
     pub fn operation_for(&self, kind: OperationKind, subject: impl Into<Subject>) -> Option<&Arc<Operation>> {
         let subject = subject.into();
-        self.operations_on(&subject).find(|operation| operation.kind == kind && operation.subject == subject)
+        self.operations_on(&subject)
+            .find(|operation| operation.kind == kind && operation.subject == subject && !operation.is_restarting())
+    }
+
+    /// Returns the active operations whose end depends on more than their subject.
+    pub(crate) fn watched_operations(&self) -> impl Iterator<Item = &Arc<Operation>> {
+        self.lookups.operations.watched.iter().filter_map(|id| self.operations.get(id))
     }
 
     pub(crate) fn operations_on<'a>(&'a self, subject: &Subject) -> impl Iterator<Item = &'a Arc<Operation>> + use<'a> {

@@ -5,6 +5,7 @@ mod canaries;
 mod records;
 mod reference;
 mod releases;
+mod restarts;
 
 use crate::job_runs::release_commands::deploy;
 use crate::storage::sharing::{self, owner};

@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 use wire::v3::Operation;
 
 /// Shows an operation's progress until it has ended, and then calls `result` until that has a value. Returns `None`
-/// after the timeout. A leader change does not interrupt this.
+/// after the timeout. A leader change does not interrupt this. Fails if apps are still restarting at the timeout or,
+/// without one, at the operation's deadline.
 ///
 /// A cluster has no operations until all its servers are upgraded. Without an `id`, only `result` is called.
 pub(crate) async fn until_ended<T>(
@@ -24,11 +25,13 @@ pub(crate) async fn until_ended<T>(
             Some(id) => fetch(session, id).await.map(Some),
             None => Ok(None),
         };
+        let is_timed_out = timeout.is_some_and(|timeout| begun.elapsed() >= timeout);
         let polled = match operation {
             Ok(Some(operation)) if operation.ended_at.is_none() => {
                 let line = describe(&operation, session.draws_in_place());
                 progress.show(session, &[line], &[]);
-                Ok(None)
+                let is_late = timeout.map_or(operation.stuck, |_| is_timed_out);
+                restart_failure(&operation).filter(|_| is_late).map_or(Ok(None), Err)
             }
             Ok(ended) => {
                 progress.clear(session);
@@ -39,7 +42,7 @@ pub(crate) async fn until_ended<T>(
         let polled = polled.or_else(|error| {
             if matches!(error.kind, Kind::Unreachable | Kind::Temporary) { Ok(None) } else { Err(error) }
         });
-        if !matches!(polled, Ok(None)) || timeout.is_some_and(|timeout| begun.elapsed() >= timeout) {
+        if !matches!(polled, Ok(None)) || is_timed_out {
             progress.clear(session);
             return polled;
         }
@@ -69,4 +72,10 @@ pub(crate) fn describe(operation: &Operation, is_exact: bool) -> String {
         Some(count) => format!("{detail}; {} of {} {} done", count.done, count.total, count.unit),
         None => detail.clone(),
     }
+}
+
+fn restart_failure(operation: &Operation) -> Option<Error> {
+    let (app, first, names) = (operation.app.as_ref()?, operation.restarting.first()?, operation.restarting.join(", "));
+    let what = format!("{app} has its new volume, but these apps are not healthy yet: {names}");
+    Some(Error::new(Kind::TimedOut, what).hint(format!("run `ekiden explain {first}`")))
 }

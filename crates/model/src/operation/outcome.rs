@@ -46,6 +46,8 @@ pub enum OperationFailure {
     /// The standby of a switchover did not take over.
     NotPromoted,
     ClusterRestored,
+    /// The app gave up the new volume of an import or move before everything had restarted on it.
+    NotRestarted,
 }
 
 impl OperationOutcome {
@@ -83,6 +85,7 @@ impl fmt::Display for OperationFailure {
             Self::NodeLost => "its node was lost",
             Self::NoLongerPossible => "the app's instances or volumes changed before it could start",
             Self::NotPromoted => "the standby did not take over",
+            Self::NotRestarted => "its new volume went out of use before the apps were healthy on it",
             Self::ClusterRestored => "the cluster was restored from a backup",
         })
     }

@@ -19,7 +19,7 @@ pub(super) fn check(Input { state, now, .. }: Input<'_>, found: &mut Findings) {
         let mut problem =
             Problem::new(Kind::OperationStuck, subject.clone(), message).fix(Fix::inspect("ekiden operation list"));
         let to_cancel = holder.unwrap_or(operation);
-        if to_cancel.kind.is_cancellable() {
+        if to_cancel.is_cancellable() {
             let lead = format!("to give up the {}, run", to_cancel.title());
             problem = problem.fix(Fix::run(&lead, crate::Action::CancelOperation(to_cancel.id)));
         }
@@ -29,6 +29,10 @@ pub(super) fn check(Input { state, now, .. }: Input<'_>, found: &mut Findings) {
         if let Some(deployment) = operation.deployment().and_then(|id| state.deployment(id)) {
             problem =
                 deployment.changes.keys().fold(problem, |problem, app| problem.caused_by(Kind::DeploymentSlow, app));
+        }
+        for app in state.restarting_apps(operation) {
+            let causes = [Kind::AppDown, Kind::AppCrashLooping, Kind::AppWaiting, Kind::AppDegraded];
+            problem = causes.into_iter().fold(problem, |problem, cause| problem.caused_by(cause, app));
         }
         found.add(problem);
     }

@@ -31,7 +31,9 @@ fn is_interrupted_by_plan(state: &State, app: &App) -> bool {
     let is_planned = |kind| !matches!(kind, Dump | Verification | Failover | Restore);
     // A cluster has no operation records until all its servers are upgraded.
     app.deployment.is_some()
-        || state.operations_of(&app.id).any(|operation| operation.is_running() && is_planned(operation.kind))
+        || state
+            .operations_of(&app.id)
+            .any(|operation| operation.is_running() && !operation.is_restarting() && is_planned(operation.kind))
 }
 
 /// Returns the app, followed by the apps that it depends on.

@@ -42,6 +42,9 @@ pub struct Operation {
     pub claims: Vec<OperationClaim>,
     /// The changes that it waits for.
     pub waiting_for: Vec<OperationConflict>,
+    /// The apps that are not healthy yet on the volume that an import or move has switched to.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub restarting: Vec<String>,
     /// How far it is, if that can be counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub progress: Option<OperationProgress>,

@@ -9,7 +9,7 @@ impl Applier<'_> {
     /// Applies the kind's own command for cancelling, so that the same roles, scopes and locks apply.
     pub(super) fn cancel_operation(&mut self, id: OperationId) -> Result<(), Rejected> {
         let operation = self.state.operation(id).cloned().ok_or(Rejected::NoOperation { operation: id })?;
-        if !operation.is_active() || !operation.kind.is_cancellable() {
+        if !operation.is_cancellable() {
             return Err(Rejected::NotCancellable { kind: operation.kind, has_ended: !operation.is_active() });
         }
         let command = match (&operation.work, operation.subject.clone()) {

@@ -10,6 +10,12 @@ use model::{
 
 /// Returns how an operation has ended, or `None` while its work goes on.
 pub(super) fn of(state: &State, operation: &Operation) -> Option<OperationOutcome> {
+    if let Some(volume) = operation.restarts_on {
+        return match state.reservation(volume) {
+            Some(volume) if volume.is_active() => state.restarting_apps(operation).is_empty().then_some(Succeeded),
+            _ => Some(Failed(OperationFailure::NotRestarted)),
+        };
+    }
     let app = operation.app().and_then(|id| state.app(id));
     match (&operation.work, app) {
         (Work::Move { target }, _) => {

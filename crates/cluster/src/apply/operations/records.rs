@@ -42,6 +42,7 @@ impl Applier<'_> {
             since: self.now(),
             has_waited: false,
             waiting_for: Vec::new(),
+            restarts_on: None,
             end: None,
         }
     }

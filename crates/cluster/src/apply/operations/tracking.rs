@@ -63,6 +63,11 @@ impl Applier<'_> {
         }
     }
 
+    /// Ends the operations that an entry can finish without changing their subject.
+    pub(super) fn track_watched(&mut self) {
+        self.end_finished(self.state.watched_operations().cloned().collect());
+    }
+
     /// Gives a draining node its record.
     pub(crate) fn track_drain(&mut self, node: &NodeId) {
         let drains = self.state.supports(OPERATIONS) && self.state.lookups.draining.contains(node);
@@ -166,12 +171,32 @@ impl Applier<'_> {
     fn end_finished(&mut self, operations: Vec<Arc<Operation>>) {
         for operation in operations {
             let Some(outcome) = outcomes::of(self.state, &operation) else { continue };
-            let is_restored = operation.kind == Kind::Restore && outcome == OperationOutcome::Succeeded;
-            self.end_operation(operation.id, outcome);
+            let is_switched = !operation.is_restarting() && outcome == OperationOutcome::Succeeded;
+            if !is_switched || !self.await_restart(&operation) {
+                self.end_operation(operation.id, outcome);
+            }
+            let is_restored = is_switched && operation.kind == Kind::Restore;
             if let Some(database) = operation.app().filter(|_| is_restored).and_then(|id| self.state.app(id)).cloned() {
                 self.rerun_releases(&database);
             }
         }
+    }
+
+    /// Keeps the record of a successful import or move active if apps must still restart, and returns whether it did.
+    /// It gives up its claims, because an app that does not start may need another import or move.
+    fn await_restart(&mut self, operation: &Operation) -> bool {
+        let restarts_on = match (&operation.work, operation.app().and_then(|id| self.state.app(id))) {
+            (Work::Move { target }, _) => Some(*target),
+            // An app with sharers has one volume.
+            (Work::Import { .. }, Some(app)) => self.state.active_volumes(app).next().map(|volume| volume.id),
+            _ => return false,
+        };
+        let restarting = Operation { restarts_on, claims: Arc::default(), since: self.now(), ..operation.clone() };
+        let must_wait = !self.state.restarting_apps(&restarting).is_empty();
+        if must_wait {
+            self.put_operation(restarting);
+        }
+        must_wait
     }
 }
 

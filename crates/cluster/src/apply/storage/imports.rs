@@ -140,6 +140,11 @@ impl Applier<'_> {
             return Ok(());
         }
         if app.running_import().is_none() {
+            if self.state.operations_of(id).any(|record| record.is_restarting() && record.kind != OperationKind::Move) {
+                return Err(Rejected::VolumeConflict(format!(
+                    "{id} already uses the imported data; to undo the import, run `ekiden volume restore {id}`"
+                )));
+            }
             return Err(Rejected::VolumeConflict(format!("no import into {id} is in progress")));
         }
         self.abort_import(id, ImportOutcome::Cancelled);

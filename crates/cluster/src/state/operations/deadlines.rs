@@ -16,6 +16,7 @@ impl State {
         let app = operation.app().and_then(|id| self.app(id));
         let limit_ms = match operation.kind {
             _ if operation.is_waiting() => HOUR_MS,
+            _ if operation.is_restarting() => 10 * MINUTE_MS,
             Kind::Deploy | Kind::Rotation => {
                 let deployment = deployment?;
                 // The leader fails it at its own deadline, and needs a moment for that.

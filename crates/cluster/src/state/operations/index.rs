@@ -13,6 +13,7 @@ pub(crate) struct OperationIndex {
     pub(super) by_subject: OrdMap<Subject, OrdSet<OperationId>>,
     pub(super) by_deployment: OrdMap<DeploymentId, OrdSet<OperationId>>,
     pub(super) on_agents: OrdSet<OperationId>,
+    pub(super) watched: OrdSet<OperationId>,
     pub(super) void: OrdSet<OperationId>,
     /// The other ended ones, in the order of their ends. Frequent kinds do not push out the history of rare ones.
     ended: OrdMap<OperationKind, OrdSet<(u64, OperationId)>>,
@@ -39,6 +40,9 @@ impl OperationIndex {
             if let Some(deployment) = operation.deployment() {
                 self.by_deployment.entry(deployment).or_default().insert(id);
             }
+            if operation.is_restarting() {
+                self.watched.insert(id);
+            }
             if operation.kind.is_backup() || operation.kind == OperationKind::Verification {
                 self.on_agents.insert(id);
             }
@@ -48,7 +52,7 @@ impl OperationIndex {
     /// Removes an active operation or a void backup. The others never change.
     pub(crate) fn remove(&mut self, operation: &Operation) {
         let id = operation.id;
-        for ids in [&mut self.active, &mut self.on_agents, &mut self.void] {
+        for ids in [&mut self.active, &mut self.on_agents, &mut self.watched, &mut self.void] {
             ids.remove(&id);
         }
         for subject in operation.subjects() {

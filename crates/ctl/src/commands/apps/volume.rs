@@ -91,7 +91,7 @@ pub(crate) async fn wait_until_healthy(session: &mut Session<'_>, app: &str, tim
 }
 
 /// Waits until the apps that share an app's volume are healthy on it. They restart after the app itself.
-pub(crate) async fn wait_for_sharers(session: &mut Session<'_>, app: &str, timeout: Duration) -> Result<()> {
+async fn wait_for_sharers(session: &mut Session<'_>, app: &str, timeout: Duration) -> Result<()> {
     let started = Instant::now();
     let mut progress = Progress::new(session, false);
     let result = loop {

@@ -213,10 +213,13 @@ async fn list_does_not_show_a_missing_volume_as_in_use() {
 
 #[tokio::test]
 async fn import_does_not_succeed_while_a_sharer_is_not_healthy() {
-    let mut shared = volume(NEW, "in-use");
-    shared["pendingSharers"] = json!(["/demo/worker"]);
-    let fake =
-        FakeServer::new().on(LIST, 200, list(&[shared])).on("POST /v3/imports/demo/db", 202, import("succeeded"));
+    let (mut started, mut record) = (import("running"), crate::operations::operation("running", "restarting"));
+    started["operation"] = json!("7");
+    (record["app"], record["restarting"]) = (json!("/demo/db"), json!(["/demo/worker"]));
+    let fake = FakeServer::new()
+        .on(LIST, 200, list(&[volume(NEW, "in-use")]))
+        .on("POST /v3/imports/demo/db", 202, started)
+        .on("GET /v3/operations/7", 200, record);
     let output = fake.run("data import demo/db /db --timeout 1s").await;
     assert_has(&output, &["has its new volume", "ekiden explain /demo/worker"]);
     assert!(!output.contains('✓') && !output.contains("-- exit 0"), "{output}");

@@ -161,7 +161,6 @@ impl ImportOptions {
             let error = outcome_error(session, &import, &request).await;
             return Err(with_app_state(error, &import, is_healthy.unwrap_or(false)));
         }
-        volume::wait_for_sharers(session, &app, self.timeout.saturating_sub(started.elapsed())).await?;
         session.note_toned("✓ ", Tone::Good, &format!("{app} runs on {data}  {}", text::duration(started.elapsed())));
         if list.retention_seconds > 0 && !import.previous_volumes.is_empty() && loss != Some("data-missing") {
             let ids: Vec<&str> = import.previous_volumes.iter().map(|it| volume::short(it)).collect();
@@ -176,14 +175,23 @@ impl ImportOptions {
             return Ok(started.clone());
         }
         let app = &started.app;
-        let ended =
-            operations::until_ended(session, started.operation.as_deref(), Some(self.timeout), async |session, _| {
+        let ended = operations::until_ended(
+            session,
+            started.operation.as_deref(),
+            Some(self.timeout),
+            async |session, ended| {
                 let (import, _) = session.request::<v3::Import>(Request::get(path(app))).await?;
                 if import.id != started.id {
                     return Err(Error::new(Kind::Superseded, format!("a newer import into {app} has started")));
                 }
+                if let Some(error) =
+                    ended.as_ref().and_then(operations::failure).filter(|_| import.status == "succeeded")
+                {
+                    return Err(error);
+                }
                 Ok((import.status != "running").then_some(import))
-            });
+            },
+        );
         ended.await?.ok_or_else(|| {
             let what = format!("the import into {app} is still running after {}", text::duration(self.timeout));
             let hint = format!("`ekiden app show {app}` shows its progress; `ekiden data cancel {app}` cancels it");

@@ -192,15 +192,13 @@ async fn follow(session: &mut Session<'_>, started: VolumeMove, timeout: Option<
     }
     let (old, volumes) = (short(&ended.source), super::fetch(session, app).await?.volumes);
     let is_retained = volumes.iter().any(|volume| volume.id == ended.source && volume.status == "retained");
+    // A cluster without operations reports a move as finished before the app has restarted.
     // Another instance may be stopped on purpose, such as a replica on a drained node.
     let is_moved = |volume: &StoredVolume| volume.id == ended.target;
     if !super::wait_until_healthy_on(session, app, timeout.unwrap_or(START_TIMEOUT), is_moved).await? {
         let error = Error::new(Kind::TimedOut, format!("the volume is on {to}, but {app} is not healthy yet"));
         let back = format!("ekiden volume move {} --to {from}", short(&ended.target));
         return Err(error.hint(format!("run `ekiden explain {app}`; `{back}` moves it back")));
-    }
-    if volumes.iter().any(|volume| is_moved(volume) && !volume.pending_sharers.is_empty()) {
-        super::wait_for_sharers(session, app, timeout.unwrap_or(START_TIMEOUT)).await?;
     }
     session.note_toned("✓ ", Tone::Good, &format!("{app} has its volume on {to}  {}", text::duration(begun.elapsed())));
     if is_retained {
