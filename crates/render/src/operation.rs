@@ -131,9 +131,10 @@ fn activity(
         Kind::Switchover | Kind::Failover => "promoting a standby",
         Kind::Sleep => "stopping its instances",
         Kind::Wake | Kind::Start | Kind::Job => "starting its instances",
-        Kind::Drain => {
-            return Some(format!("instances left: {}", state.node(operation.subject.node()?)?.instances.len()));
-        }
+        Kind::Drain => match state.node(operation.subject.node()?)?.instances.len() {
+            0 => "waiting for another node to store its uploaded images",
+            n => return Some(format!("instances left: {n}")),
+        },
     };
     Some(text.to_owned())
 }

@@ -3,6 +3,7 @@
 use crate::State;
 use crate::state::format_version::STORED_IMAGES;
 use model::{AppVersion, ClusterTime, Node, RunSpec, StoredImage, is_uploaded_image};
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -56,6 +57,13 @@ impl State {
     pub fn reliable_agents(&self) -> BTreeSet<u64> {
         let reliable = self.nodes.values().filter(|node| !node.is_lost() && !node.drains());
         reliable.filter(|node| node.description.stores_images()).map(|node| node.description.agent).collect()
+    }
+
+    /// Returns whether a reachable node stores an image that has no reliable copy.
+    pub(crate) fn has_last_image_copy(&self, node: &Node) -> bool {
+        let mut held = self.images.values().filter(|image| image.holders.contains(&node.description.agent));
+        let reliable = LazyCell::new(|| self.reliable_agents());
+        !node.is_lost() && held.any(|image| image.holders.is_disjoint(&reliable))
     }
 
     /// Returns the kept versions of all apps, pods and jobs, including removed ones that a rollback can bring back.

@@ -92,10 +92,10 @@ impl Applier<'_> {
             app.avoided_nodes.renamed(from, &to);
             self.put_app(app);
         }
-        let has_instances = !node.instances.is_empty();
+        let is_draining = self.state.operation_for(model::OperationKind::Drain, from).is_some();
         self.delete_node(from);
         self.put_node_with_event(node);
-        if has_instances {
+        if is_draining {
             self.track_drain(&to);
         }
     }

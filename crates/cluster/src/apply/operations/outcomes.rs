@@ -74,7 +74,7 @@ fn of_deployment(operation: &Operation, deployment: &Deployment) -> Option<Opera
 
 fn of_drain(state: &State, node: &NodeId) -> Option<OperationOutcome> {
     match state.node(node).filter(|node| node.drains()) {
-        Some(node) => node.instances.is_empty().then_some(Succeeded),
+        Some(node) => (node.instances.is_empty() && !state.has_last_image_copy(node)).then_some(Succeeded),
         None => Some(Cancelled),
     }
 }

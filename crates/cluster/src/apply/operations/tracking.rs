@@ -31,14 +31,12 @@ impl Applier<'_> {
                 }
                 Event::PrimaryChanged { app, .. } => self.track_promotion(&app),
                 Event::InstanceLaunched { instance } => self.admit_launch(&instance),
-                Event::InstanceRemoved { instance } => self.end_finished_on(&(&instance.node).into()),
                 Event::ReservationChanged { reservation } if reservation.pending_removal => {
                     let backups =
                         self.state.operations_of(&reservation.app).filter(|operation| operation.kind.is_backup());
                     self.end_finished(backups.cloned().collect());
                 }
-                Event::NodeChanged { node } => self.track_node(node.id()),
-                Event::NodeRemoved { node } => self.track_node(&node),
+                Event::NodeChanged { .. } | Event::NodeRemoved { .. } => self.end_work_on_lost_nodes(),
                 _ => {}
             }
         }
@@ -99,7 +97,6 @@ impl Applier<'_> {
         }
         for node in self.state.lookups.draining.clone() {
             self.track_drain(&node);
-            self.track_node(&node);
         }
     }
 
@@ -155,11 +152,6 @@ impl Applier<'_> {
             let kind = if promotion.cause == PromotionCause::Switchover { Kind::Switchover } else { Kind::Failover };
             self.track(kind, id, Work::Promotion { to: roles.primary });
         }
-    }
-
-    fn track_node(&mut self, node: &NodeId) {
-        self.end_work_on_lost_nodes();
-        self.end_finished_on(&node.into());
     }
 
     fn end_finished_on(&mut self, subject: &Subject) {

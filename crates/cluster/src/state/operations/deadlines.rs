@@ -44,7 +44,8 @@ impl State {
             // Instances with volumes stay until a user moves them.
             Kind::Drain => {
                 let node = self.node(operation.subject.node()?)?;
-                self.instances_on(node).any(|instance| self.must_move(instance)).then_some(HOUR_MS)?
+                let can_advance = self.instances_on(node).any(|instance| self.must_move(instance));
+                (can_advance || node.instances.is_empty()).then_some(HOUR_MS)?
             }
         };
         Some(operation.since.plus_ms(limit_ms))

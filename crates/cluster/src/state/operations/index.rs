@@ -40,7 +40,7 @@ impl OperationIndex {
             if let Some(deployment) = operation.deployment() {
                 self.by_deployment.entry(deployment).or_default().insert(id);
             }
-            if operation.is_restarting() {
+            if operation.is_restarting() || operation.kind == OperationKind::Drain {
                 self.watched.insert(id);
             }
             if operation.kind.is_backup() || operation.kind == OperationKind::Verification {

@@ -4,7 +4,7 @@ use super::*;
 use crate::support::app;
 use cluster::operation::OPERATIONS_KEPT;
 use cluster::state::format_version::OPERATIONS;
-use cluster::{CordonOptions, Member};
+use cluster::{CordonOptions, ImageChange, Member, StoredImage};
 
 fn drain(cluster: &mut Cluster) {
     let (node, options) = (volume(cluster).1, Some(CordonOptions { drains: true, ..CordonOptions::default() }));
@@ -109,4 +109,20 @@ fn drain_has_a_record_after_its_node_is_renamed() {
     node.id = NodeId::new("renamed");
     cluster.submit(Command::Register { node }).unwrap();
     assert_eq!([active(&cluster), latest(&cluster, OperationKind::Drain).title()], ["drain", "drain of node renamed"]);
+}
+
+#[test]
+fn drain_succeeds_only_when_another_node_stores_the_uploaded_images() {
+    let mut cluster = running(Vec::new());
+    let [drained, agent] = ["n1", "n2"].map(|node| sharing::current_node(node).agent);
+    let (holders, uploaded) = ([drained].into(), cluster.state.moment());
+    let image = Box::new(StoredImage { variants: Vec::new(), users: [].into(), holders, uploaded });
+    cluster.submit(Command::AddImage { name: "web".to_owned(), image }).unwrap();
+    let options = Some(CordonOptions { drains: true, ..CordonOptions::default() });
+    cluster.submit(Command::Cordon { node: NodeId::new("n1"), options }).unwrap();
+    assert_eq!(active(&cluster), "drain");
+    cluster
+        .submit(Command::ChangeImages { change: ImageChange::AddHolder { image: "web".to_owned(), agent } })
+        .unwrap();
+    assert_eq!(outcome(&cluster, OperationKind::Drain), "succeeded");
 }

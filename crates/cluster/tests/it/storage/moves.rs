@@ -377,6 +377,6 @@ fn copy_of_a_retained_volume_is_dropped_whatever_ends_its_move() {
 #[test]
 fn cluster_restore_ends_the_move_record_of_a_removed_app() {
     let (cluster, _) = copying_retained();
-    let member = cluster::Member { link: String::new(), http: String::new(), disk: 0 };
+    let member = Member { link: String::new(), http: String::new(), disk: 0 };
     assert_eq!(move_records(&Cluster::with_new_leader(cluster.state.restored(1_000_000, member))), 0);
 }
