@@ -1,11 +1,13 @@
 //! Operations, with the leader's task and fake agents that finish a snapshot at once.
 
 use super::harness::{TestApi, app};
+use crate::testing::FakeControlPlane;
 use background::backup_operations::BackupOperationTask;
 use background::runner::Scheduled;
 use cluster::state::format_version::FORMAT_VERSION;
 use cluster::{Command, Principal};
 use control::ControlPlane as _;
+use model::protocol::ObservedState;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +23,8 @@ async fn with_database() -> TestApi {
     world
 }
 
-/// Lets a new leader, which knows nothing but the state, do what it can.
+/// Lets a new leader, which knows nothing but the state, do what it can. Callers pause the clock, so the sleep takes
+/// no real time.
 async fn lead(world: &TestApi) {
     let mut task = Scheduled::new(BackupOperationTask::new(Arc::new(world.fake.clone())));
     task.tick(world.fake.leader_term()).await;
@@ -134,5 +137,34 @@ async fn rejects_bad_parameters() {
     let world = TestApi::new();
     for (rest, status) in [("?kind=start", 422), ("?limit=0", 422), ("?app=A_", 422), ("/nothing", 404)] {
         assert_eq!(world.call(&format!("GET /v3/operations{rest}"), Value::Null).await.status, status, "{rest}");
+    }
+}
+
+#[tokio::test]
+async fn import_is_running_until_its_sharer_is_healthy() {
+    let world = with_database().await;
+    for node in world.fake.state().nodes() {
+        let mut node = (*node.description).clone();
+        node.versions.insert(model::PROTOCOL_REVISION_KEY.to_owned(), model::PROTOCOL_REVISION.to_string());
+        world.fake.apply(Principal::Leader, Command::Register { node }).unwrap();
+    }
+    let mut worker = app("/shop/worker", 1);
+    worker["container"]["volumes"] =
+        json!([{ "containerPath": "/data", "mode": "RW", "shared": { "app": "db", "name": "data" } }]);
+    world.run(worker).await;
+    let record = start(&world, "/v3/imports/shop/db", json!({ "empty": true })).await;
+    for old in world.fake.state().instances().filter(|instance| !instance.is_desired()) {
+        world.fake.report(old, ObservedState::Removed);
+    }
+    world.fake.plan();
+    world.fake.report(world.fake.state().instances().next().unwrap(), FakeControlPlane::seen_running(true));
+
+    assert_eq!(get(&world, &record).await["restarting"], json!(["/shop/worker"]));
+    let import = get(&world, "/v3/imports/shop/db").await;
+    assert_eq!([&import["status"], &import["progress"]], ["running", "waiting for /shop/worker to be healthy"]);
+    assert!(world.call("DELETE /v3/imports/shop/db", Value::Null).await.text.contains("ekiden volume restore"));
+    world.fake.settle();
+    for path in [record.as_str(), "/v3/imports/shop/db"] {
+        assert_eq!(get(&world, path).await["status"], "succeeded");
     }
 }
