@@ -8,13 +8,15 @@
 //! | `target`, `ssh`, `script` | Running the shell functions in `scripts` on a host, as root |
 //! | `facts`, `host` | What is known about a host |
 //! | `checks`, `network`, `plan`, `config` | The decisions, as pure functions |
-//! | `package` | Choosing and sending the package |
+//! | `catalog`, `package`, `download` | Choosing, fetching and sending the package |
 //! | `setup` | Carrying out a plan |
 //! | `public_ports` | Trying the edges' ports from this machine |
 //! | `inventory` | The hosts of a running cluster, and their health |
 
+pub(crate) mod catalog;
 pub(crate) mod checks;
 pub(crate) mod config;
+mod download;
 pub(crate) mod facts;
 pub(crate) mod host;
 pub(crate) mod inventory;

@@ -616,7 +616,7 @@ fn retry_hint(retry_after: Option<&str>) -> String {
     }
 }
 
-fn root_cause(err: &dyn std::error::Error) -> String {
+pub(crate) fn root_cause(err: &dyn std::error::Error) -> String {
     let mut cause = err;
     while let Some(source) = cause.source() {
         cause = source;

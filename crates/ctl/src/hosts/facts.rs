@@ -28,6 +28,8 @@ pub(crate) struct Facts {
     pub(crate) listeners: BTreeMap<u16, String>,
     /// Whether Ekiden is installed from a Debian package.
     pub(crate) is_packaged: bool,
+    /// Whether it is installed as a plain binary.
+    pub(crate) has_binary: bool,
     /// The SHA-256 of the installed package, if one of these commands installed it.
     pub(crate) package: Option<String>,
     /// Whether a service runs another binary than the installed one.
@@ -91,6 +93,7 @@ impl Facts {
             ("address", _) => self.addresses.extend(rest.parse().map(|address| (first.to_owned(), address))),
             ("listener", _) => self.listeners.extend(first.parse().map(|port: u16| (port, rest.to_owned()))),
             ("packaged", _) => self.is_packaged = true,
+            ("binary", _) => self.has_binary = true,
             ("package", _) => self.package = Some(text),
             ("outdated", _) => self.is_outdated = true,
             ("role", "server") => self.is_server = true,

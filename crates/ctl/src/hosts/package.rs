@@ -1,105 +1,126 @@
-//! Chooses the package for each host, and sends it there.
+//! Fetches and verifies a package, and sends it to hosts.
 
+use super::download;
 use super::facts::Facts;
 use super::host::Host;
 use super::script::{self, Script};
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use clap::Args;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest as _, Sha256};
 use std::fmt::Write as _;
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+use tempfile::{NamedTempFile, TempPath};
 
 /// Where `scripts/packages.sh` expects the package.
 const UPLOAD_PATH: &str = "/var/cache/ekiden/package";
 
-/// The options that select what to install.
-#[derive(Clone, Debug, Args)]
-pub(crate) struct PackageOptions {
-    /// The Debian package or Linux binary to install; repeat it for each architecture [default: this program]
-    #[arg(long = "package", value_name = "FILE|URL")]
-    packages: Vec<String>,
-    /// The SHA-256 of each package URL, in the same order
-    #[arg(long = "package-sha256", value_name = "HEX", value_parser = parse_checksum)]
-    checksums: Vec<String>,
-}
-
-/// A Debian package or a binary.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A Debian package or a binary. The host checks its architecture and its format again.
+#[derive(Debug)]
 pub(crate) struct Package {
     source: Source,
     checksum: String,
-    /// As `uname -m` prints it, if known. The host checks it again.
-    architecture: Option<&'static str>,
+    /// As `uname -m` prints it, if known.
+    architecture: Option<String>,
+    format: Format,
+    /// The verified copy that [`Self::fetch`] has made.
+    fetched: OnceLock<TempPath>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Debug)]
 enum Source {
     File(PathBuf),
+    /// A URL that each host downloads.
     Url(String),
+    /// A URL that this machine downloads, so that the hosts need no access to it.
+    Release(String),
+    /// A path on one of the cluster's servers.
+    Server(String),
 }
 
-impl PackageOptions {
-    /// Returns whether the user has named a package.
-    pub(crate) const fn is_explicit(&self) -> bool {
-        !self.packages.is_empty()
-    }
-
-    /// Reads the packages. There is none if the user named none and this program does not run on Linux.
-    pub(crate) fn read(&self, session: &Session<'_>) -> Result<Vec<Package>> {
-        let is_url = |name: &&String| name.starts_with("https://") || name.starts_with("http://");
-        let (urls, files): (Vec<&String>, Vec<&String>) = self.packages.iter().partition(is_url);
-        if urls.len() != self.checksums.len() {
-            return Err(Error::new(Kind::Usage, "each package URL needs one --package-sha256, and a file needs none"));
-        }
-        let mut files: Vec<PathBuf> = files.into_iter().map(|name| session.path(name)).collect();
-        if !self.is_explicit() && cfg!(target_os = "linux") {
-            files.extend(std::env::current_exe());
-        }
-        let downloads = urls.into_iter().zip(&self.checksums).map(|(url, checksum)| Ok(Package::at_url(url, checksum)));
-        files.iter().map(|file| Package::read(file)).chain(downloads).collect()
-    }
-}
-
-fn parse_checksum(text: &str) -> Result<String, String> {
-    let is_valid = text.len() == 64 && text.bytes().all(|digit| digit.is_ascii_hexdigit());
-    is_valid.then(|| text.to_ascii_lowercase()).ok_or_else(|| "expected 64 hexadecimal digits".to_owned())
-}
-
-/// Returns the package for a host, or why there is none.
-pub(crate) fn choose<'a>(packages: &'a [Package], facts: &Facts) -> Result<&'a Package, String> {
-    let exact = packages.iter().find(|package| package.architecture == Some(&facts.architecture));
-    exact
-        .or_else(|| packages.iter().find(|package| package.architecture.is_none()))
-        .ok_or_else(|| format!("it needs a package for Linux on {}; pass one with --package", facts.architecture))
+#[derive(Clone, Copy, Debug)]
+enum Format {
+    Deb,
+    Binary,
+    Unknown,
 }
 
 impl Package {
     /// Returns a package that hosts download.
     pub(crate) fn at_url(url: &str, checksum: &str) -> Self {
-        Self {
-            source: Source::Url(url.to_owned()),
-            checksum: checksum.to_owned(),
-            architecture: architecture_in_name(url),
-        }
+        let format = format_in_name(url).unwrap_or(Format::Unknown);
+        Self::new(Source::Url(url.to_owned()), checksum.to_owned(), architecture_in_name(url), format)
     }
 
-    fn read(file: &Path) -> Result<Self> {
+    pub(super) fn in_release(url: String, checksum: String) -> Self {
+        let (architecture, format) = (architecture_in_name(&url), format_in_name(&url).unwrap_or(Format::Binary));
+        Self::new(Source::Release(url), checksum, architecture, format)
+    }
+
+    pub(super) fn on_server(server: &Facts, path: &str, checksum: String) -> Self {
+        let format = format_in_name(path).unwrap_or(Format::Binary);
+        Self::new(Source::Server(path.to_owned()), checksum, Some(&server.architecture), format)
+    }
+
+    pub(super) fn read(file: &Path) -> Result<Self> {
         let name = file.display().to_string();
         let bytes =
             std::fs::read(file).map_err(|err| Error::new(Kind::NotFound, format!("cannot read {name}: {err}")))?;
-        let architecture = if bytes.starts_with(b"!<arch>") {
-            architecture_in_name(&name)
+        let (architecture, format) = if bytes.starts_with(b"!<arch>") {
+            (architecture_in_name(&name), Format::Deb)
         } else if bytes.starts_with(b"\x7fELF") {
-            elf_architecture(&bytes)
+            (elf_architecture(&bytes), Format::Binary)
         } else {
             return Err(Error::new(Kind::Invalid, format!("{name} is neither a Debian package nor a Linux binary")));
         };
-        let checksum = Sha256::digest(&bytes).iter().fold(String::new(), |mut hex, byte| {
-            let _ = write!(hex, "{byte:02x}");
-            hex
-        });
-        Ok(Self { source: Source::File(file.to_owned()), checksum, architecture })
+        Ok(Self::new(Source::File(file.to_owned()), sha256(&bytes), architecture, format))
+    }
+
+    fn new(source: Source, checksum: String, architecture: Option<&str>, format: Format) -> Self {
+        Self { source, checksum, architecture: architecture.map(str::to_owned), format, fetched: OnceLock::new() }
+    }
+
+    pub(super) const fn has_known_architecture(&self) -> bool {
+        self.architecture.is_some()
+    }
+
+    /// Returns whether a host can install it, as far as is known. A host keeps the format that it has.
+    pub(super) fn suits(&self, facts: &Facts) -> bool {
+        let accepts_format = match self.format {
+            Format::Deb => facts.is_packaged || (facts.has_apt && !facts.has_binary),
+            Format::Binary => !facts.is_packaged,
+            Format::Unknown => true,
+        };
+        accepts_format && self.architecture.as_ref().is_none_or(|architecture| *architecture == facts.architecture)
+    }
+
+    /// Copies the package from its release or from `server` to this machine, once, and verifies it.
+    pub(crate) async fn fetch(&self, session: &mut Session<'_>, server: Option<&Host>) -> Result<()> {
+        let (origin, bytes) = match (&self.source, server) {
+            _ if self.fetched.get().is_some() => return Ok(()),
+            (Source::Release(url), _) => {
+                session.note(&format!("downloading {url}"));
+                (url.clone(), download::get(url).await?)
+            }
+            (Source::Server(path), Some(Host { ssh, facts })) => {
+                session.note(&format!("copying Ekiden from {}", facts.name));
+                let encoded = ssh.run(&Script::reading(&[script::BUILD]).call("export_package", [path])).await?;
+                (format!("the copy from {}", facts.name), STANDARD.decode(encoded).unwrap_or_default())
+            }
+            _ => return Ok(()),
+        };
+        let found = sha256(&bytes);
+        if found != self.checksum {
+            return Err(Error::new(Kind::Invalid, format!("{origin} has the SHA-256 {found}, not {}", self.checksum))
+                .hint("the file is incomplete or was changed; try again, or pass another with --package"));
+        }
+        let saved = NamedTempFile::new().and_then(|mut file| file.write_all(&bytes).map(|()| file.into_temp_path()));
+        let path = saved.map_err(|err| Error::new(Kind::Unexpected, format!("cannot save the package: {err}")))?;
+        self.fetched.get_or_init(|| path);
+        Ok(())
     }
 
     pub(crate) fn is_installed_on(&self, facts: &Facts) -> bool {
@@ -115,6 +136,11 @@ impl Package {
             _ if is_present => {}
             Source::File(file) => host.ssh.upload(file, UPLOAD_PATH).await?,
             Source::Url(url) => drop(host.ssh.run(&start().call("download", [url])).await?),
+            Source::Release(_) | Source::Server(_) => {
+                let file =
+                    self.fetched.get().ok_or_else(|| Error::new(Kind::Unexpected, "the package was not fetched"))?;
+                host.ssh.upload(file, UPLOAD_PATH).await?;
+            }
         }
         let downgrade = if allows_downgrade { "downgrade" } else { "" };
         let format_version = format_version.map(|number| number.to_string()).unwrap_or_default();
@@ -131,6 +157,17 @@ impl Package {
     pub(crate) fn install(&self, script: Script) -> Script {
         script.call("install_package", [&self.checksum])
     }
+}
+
+fn sha256(bytes: &[u8]) -> String {
+    Sha256::digest(bytes).iter().fold(String::new(), |mut hex, byte| {
+        let _ = write!(hex, "{byte:02x}");
+        hex
+    })
+}
+
+fn format_in_name(name: &str) -> Option<Format> {
+    (Path::new(name).extension()? == "deb").then_some(Format::Deb)
 }
 
 fn architecture_in_name(name: &str) -> Option<&'static str> {
@@ -160,14 +197,16 @@ mod tests {
     }
 
     #[test]
-    fn each_host_gets_the_package_for_its_architecture() {
+    fn suits_hosts_of_its_architecture_and_format() {
         let binary = read("ekiden", &[b"\x7fELF", &[0; 14][..], &[0xb7, 0]].concat()).unwrap();
-        let (deb, renamed) = (read("ekiden_1_amd64.deb", b"!<arch>").unwrap(), read("x.deb", b"!<arch>").unwrap());
-        let (intel, arm) = (Facts::debian("a", ""), Facts::debian("b", "architecture=aarch64"));
-        let all = [renamed.clone(), binary.clone(), deb.clone()];
-        assert_eq!((choose(&all, &intel), choose(&all, &arm)), (Ok(&deb), Ok(&binary)));
-        assert_eq!(choose(&all[..2], &intel), Ok(&renamed));
-        assert!(choose(&[deb], &arm).unwrap_err().contains("Linux on aarch64"));
+        let deb = read("ekiden_1_arm64.deb", b"!<arch>").unwrap();
+        let suit = |facts: Facts| (deb.suits(&facts), binary.suits(&facts));
+        let arm = || Facts::debian("a", "architecture=aarch64");
+        assert_eq!(suit(arm()), (true, true));
+        assert_eq!(suit(Facts::debian("a", "")), (false, false));
+        assert_eq!(suit(Facts { is_packaged: true, ..arm() }), (true, false));
+        assert_eq!(suit(Facts { has_binary: true, ..arm() }), (false, true));
+        assert_eq!(suit(Facts { has_apt: false, ..arm() }), (false, true));
     }
 
     #[test]

@@ -7,6 +7,7 @@ pub(crate) const OUTPUT_MARKER: &str = "-- ekiden --";
 
 const COMMON: &str = include_str!("scripts/common.sh");
 pub(crate) const BINARY: &str = include_str!("scripts/binary.sh");
+pub(crate) const BUILD: &str = include_str!("scripts/build.sh");
 pub(crate) const FACTS: &str = include_str!("scripts/facts.sh");
 pub(crate) const FIREWALL: &str = include_str!("scripts/firewall.sh");
 pub(crate) const NODE: &str = include_str!("scripts/node.sh");
@@ -69,7 +70,7 @@ mod tests {
     #[test]
     fn arguments_stay_text() {
         let words = ["", "a b", "'\"", "$(false)", "`false`", "*", "a\n# b\n\n  c", "\\", "}", "~", "ü"];
-        let all = [BINARY, FACTS, FIREWALL, NODE, PACKAGES, SERVER, UNINSTALL];
+        let all = [BINARY, BUILD, FACTS, FIREWALL, NODE, PACKAGES, SERVER, UNINSTALL];
         let output = run(&Script::reading(&all).call("printf '<%s>'", words).text());
         let expected = format!("{OUTPUT_MARKER}\n<{}>", words.join("><"));
         assert_eq!(String::from_utf8(output.stdout).unwrap(), expected);

@@ -1,10 +1,11 @@
 //! The steps that make a host a node or a server.
 
+use super::catalog::{Catalog, PackageOptions};
 use super::config::{self, Location};
 use super::facts::{self, Facts};
 use super::host::{Host, on_all, unchanged};
 use super::inventory::{Inventory, Machine};
-use super::package::{self, Package, PackageOptions};
+use super::package::Package;
 use super::plan::{Roles, Summary};
 use super::script::{self, Script};
 use super::{RPC_PORT, checks, network};
@@ -46,21 +47,30 @@ pub(crate) struct NewHostOptions {
 }
 
 impl NewHostOptions {
-    /// Checks new hosts, and chooses their addresses and packages. `seed` is a server of the cluster, if it exists.
+    /// Checks new hosts, chooses their addresses and fetches their packages. `seed` is a server of the cluster, if it
+    /// exists, and new hosts then get its version.
     pub(crate) async fn assign<'a>(
         &self,
+        session: &mut Session<'_>,
         hosts: &'a [Host],
         roles: &[Roles],
         seed: Option<&Host>,
-        packages: &'a [Package],
+        packages: &'a mut Catalog,
     ) -> Result<Vec<Assignment<'a>>> {
         let all: Vec<&Facts> = hosts.iter().map(|host| &host.facts).collect();
+        let joining: Vec<&Facts> = all.iter().copied().filter(|facts| !facts.has_joined()).collect();
+        match seed {
+            _ if joining.is_empty() => {}
+            Some(server) => packages.add_version_of(session, server, &joining).await.map_err(unchanged)?,
+            None => packages.add_own_version(session).await.map_err(unchanged)?,
+        }
+        let packages = &*packages;
         let (mut plan, mut problems) = (Vec::new(), Vec::new());
         for (index, (host, &roles)) in hosts.iter().zip(roles).enumerate() {
             let mut found = checks::problems(&host.facts, roles);
             found.extend(checks::repeated_name(&all, index));
             found.extend(checks::other_cluster(&host.facts, seed.map(|seed| &seed.facts)));
-            match self.package_for(&host.facts, packages) {
+            match Self::package_for(&host.facts, packages) {
                 Ok(package) => plan.push(Assignment { host, address: String::new(), roles, package }),
                 Err(problem) => found.push(problem),
             }
@@ -69,15 +79,19 @@ impl NewHostOptions {
         checks::refuse(problems)?;
         let outside = seed.filter(|seed| all.iter().all(|facts| facts.name != seed.facts.name));
         let addresses = network::addresses(hosts, outside.as_slice(), self.network).await.map_err(unchanged)?;
+        for package in plan.iter().filter_map(|assignment| assignment.package) {
+            package.fetch(session, seed).await.map_err(unchanged)?;
+        }
         Ok(plan.into_iter().zip(addresses).map(|(assignment, address)| Assignment { address, ..assignment }).collect())
     }
 
     /// Returns what to install. Only `cluster upgrade` replaces the version of a host that has joined.
-    fn package_for<'a>(&self, facts: &Facts, packages: &'a [Package]) -> Result<Option<&'a Package>, String> {
-        if facts.has_joined() || (facts.is_packaged && !self.package.is_explicit()) {
+    fn package_for<'a>(facts: &Facts, packages: &'a Catalog) -> Result<Option<&'a Package>, String> {
+        let chosen = packages.choose(facts);
+        if facts.has_joined() || (facts.is_packaged && chosen.is_err() && !packages.is_explicit) {
             return Ok(None);
         }
-        Ok(Some(package::choose(packages, facts)?).filter(|package| !package.is_installed_on(facts)))
+        Ok(Some(chosen?).filter(|package| !package.is_installed_on(facts)))
     }
 }
 

@@ -1,5 +1,7 @@
 //! The commands that manage hosts over SSH, with a fake `ssh`.
 
+mod packages;
+
 use crate::fake::{FakeServer, User, check};
 use serde_json::{Value, json};
 use std::fs;

@@ -33,6 +33,7 @@ docker_facts() {
 
 ekiden_facts() {
     ! is_packaged || echo "packaged=yes"
+    [ ! -e /usr/local/bin/ekiden ] || echo "binary=yes"
     if has ekiden && [ -e /var/cache/ekiden/installed ]; then
         read -r package binary </var/cache/ekiden/installed
         [ "$binary" != "$(checksum "$(command -v ekiden)")" ] || echo "package=$package"

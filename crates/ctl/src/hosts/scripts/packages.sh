@@ -81,7 +81,8 @@ check_package() {
         ! is_packaged || fail "Ekiden is installed from a Debian package; pass one with --package"
     fi
     chmod 755 $binary
-    version=$($binary --version 2>&1) || fail "the package does not run on this system: $version"
+    version=$($binary --version 2>&1) ||
+        fail "the package does not run on this system: $version; pass a release build, which needs only glibc 2.28, with --package"
     [ "${version%% *}" = ekiden ] || fail "the package does not contain Ekiden"
     [ -z "${3:-}" ] || check_format $binary "$3"
     ! has ekiden || [ -n "${2:-}" ] || check_not_older $binary ekiden
@@ -93,6 +94,8 @@ install_package() {
     if is_deb $upload; then
         ln -f $upload $upload.deb
         apt_get install --reinstall --allow-downgrades $upload.deb
+        # New hosts get a copy of it.
+        mv $upload.deb /var/cache/ekiden/installed.deb
     else
         quietly $upload node install
     fi

@@ -49,11 +49,11 @@ servers once it has three hosts. If the command fails or you interrupt it, run i
 
 impl Add {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        let packages = self.options.package.read(session)?;
+        let mut packages = self.options.package.read(session)?;
         inventory::require_admin(session).await?;
         let inventory = Inventory::fetch(session).await?;
         if self.cloud_init {
-            return cloud_init::print(session, &inventory, &self.access, &packages, self.ttl).await;
+            return cloud_init::print(session, &inventory, &self.access, packages.all(), self.ttl).await;
         }
         let hosts = Host::survey_all(session, &self.targets).await?;
         let machines = inventory.machines();
@@ -64,7 +64,7 @@ impl Add {
         let Servers { among_new, promoted } = Servers::choose(&machines, &facts, self.server);
         let roles: Vec<Roles> =
             among_new.into_iter().map(|is_server| Roles { is_server, is_edge: !self.no_edge }).collect();
-        let plan = self.options.assign(&hosts, &roles, Some(&server), &packages).await?;
+        let plan = self.options.assign(session, &hosts, &roles, Some(&server), &mut packages).await?;
         let mut promoted_hosts = Vec::new();
         for machine in &promoted {
             promoted_hosts.push(machine.survey(session, &self.access).await.map_err(host::unchanged)?);

@@ -72,14 +72,14 @@ fn parse_directory(text: &str) -> Result<String, String> {
 impl Create {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let settings = self.server_settings(session)?;
-        let packages = self.options.package.read(session)?;
+        let mut packages = self.options.package.read(session)?;
         let hosts = Host::survey_all(session, &self.targets).await?;
         let facts: Vec<&Facts> = hosts.iter().map(|host| &host.facts).collect();
         let names = sorted_names(&facts);
         let first = hosts.iter().find(|host| host.facts.is_server && host.facts.created_from.as_ref() == Some(&names));
         let servers = plan::choose_servers(&facts, plan::wanted_servers(hosts.len()));
         let roles: Vec<Roles> = servers.into_iter().map(|is_server| Roles { is_server, is_edge: true }).collect();
-        let plan = self.options.assign(&hosts, &roles, first, &packages).await?;
+        let plan = self.options.assign(session, &hosts, &roles, first, &mut packages).await?;
         context::check_unused(session, &self.name, first.map(|host| &host.facts))?;
         let lacks_acme = hosts_without(&plan, settings.table.get("acme"))?;
         setup::print_plan(session, &plan, self.dry_run)?;

@@ -4,10 +4,11 @@ use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::commands::change;
 use crate::error::{Error, Kind, Result};
+use crate::hosts::catalog::PackageOptions;
 use crate::hosts::checks;
 use crate::hosts::host::{self, Host, on_all};
 use crate::hosts::inventory::{self, Inventory, Machine, SshOptions};
-use crate::hosts::package::{self, Package, PackageOptions};
+use crate::hosts::package::Package;
 use crate::hosts::script::{self, Script};
 use crate::output::table::Tone;
 use crate::text;
@@ -72,22 +73,27 @@ enum Part {
 
 impl Upgrade {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        let packages = self.package.read(session)?;
+        let mut packages = self.package.read(session)?;
         inventory::require_admin(session).await?;
         let machines = order(&Inventory::fetch(session).await?, &self.names)?;
         let targets = machines.iter().map(|machine| self.access.target(machine)).collect::<Result<Vec<_>>>()?;
         let hosts = Host::survey_all(session, &targets).await.map_err(|error| {
             error.detail("`--ssh NODE=USER@HOST` reaches a node another way; naming nodes upgrades only those")
         })?;
+        packages.add_own_version(session).await.map_err(host::unchanged)?;
         let (mut steps, mut problems) = (Vec::new(), Vec::new());
         for (machine, host) in machines.iter().zip(&hosts) {
             machine.verify(host)?;
-            match package::choose(&packages, &host.facts) {
+            match packages.choose(&host.facts) {
                 Ok(package) => steps.push(Step { machine, host, package }),
                 Err(problem) => problems.push(format!("{}: {problem}", host.ssh.target)),
             }
         }
         checks::refuse(problems)?;
+        let uploads: Vec<_> = steps.iter().filter(|step| !step.package.is_installed_on(&step.host.facts)).collect();
+        for step in &uploads {
+            step.package.fetch(session, None).await.map_err(host::unchanged)?;
+        }
         let pending: Vec<&str> = steps.iter().filter(|it| !it.is_done()).map(|it| it.machine.name.as_str()).collect();
         if pending.is_empty() {
             session.note("every host already runs this package");
@@ -102,8 +108,7 @@ impl Upgrade {
             session.note("sending the package");
         }
         let format_version = inventory::format_version(session).await?;
-        let uploads = steps.iter().filter(|it| !it.package.is_installed_on(&it.host.facts));
-        let sent = on_all(uploads.map(|step| {
+        let sent = on_all(uploads.iter().map(|step| {
             let required = step.machine.member.is_some().then_some(format_version);
             step.package.send(step.host, self.allow_downgrade, required)
         }))
