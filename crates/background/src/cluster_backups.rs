@@ -21,7 +21,7 @@ use std::time::Duration;
 /// # Errors
 ///
 /// Fails if encoding panics.
-pub async fn encode(state: Arc<State>, cluster: &str, version: &str, now: Timestamp) -> Result<Vec<u8>, Error> {
+async fn encode(state: Arc<State>, cluster: &str, version: &str, now: Timestamp) -> Result<Vec<u8>, Error> {
     let (cluster, version) = (cluster.to_owned(), version.to_owned());
     let write = move || snapshot::write(&state, &cluster, &version, now);
     tokio::task::spawn_blocking(write).await.map_err(|_| Error::Panicked)

@@ -607,6 +607,12 @@ impl State {
         &self.settings
     }
 
+    /// Replaces the settings and nothing else, for a snapshot file that stores some of them separately.
+    #[must_use]
+    pub fn with_settings(self, settings: Settings) -> Self {
+        Self { settings, ..self }
+    }
+
     /// Returns whether an instance's node is lost, so that its state is unknown.
     pub fn is_unreachable(&self, instance: &Instance) -> bool {
         !self.lookups.lost.is_empty() && self.lookups.lost.contains(&instance.node)

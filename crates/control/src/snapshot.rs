@@ -1,8 +1,9 @@
 //! Encodes and decodes the cluster state in a [`snapshot_file`].
 
-pub use snapshot_file::{SnapshotError, SnapshotHeader, cluster_id, for_early_clis, summarize, write_atomically};
+pub use snapshot_file::{SnapshotError, SnapshotHeader, cluster_id, summarize, write_atomically};
 
-use cluster::{State, Timestamp};
+use cluster::{Settings, State, Timestamp};
+use serde::de::IgnoredAny;
 use snapshot_file::Unpacked;
 
 /// A parsed snapshot.
@@ -36,15 +37,31 @@ pub fn decode_state(bytes: &[u8]) -> Result<State, rmp_serde::decode::Error> {
 
 /// Encodes a snapshot. Slow for a large state.
 pub fn write(state: &State, cluster: &str, version: &str, time: Timestamp) -> Vec<u8> {
-    let head = SnapshotHeader {
-        cluster: cluster.to_owned(),
-        id: state.cluster().to_string(),
-        format_version: state.format_version(),
-        index: state.index(),
-        time: time.to_string(),
-        version: version.to_owned(),
+    snapshot_file::pack(&header(state, cluster, version, time), &encode_state(state))
+}
+
+/// Encodes a snapshot for the CLIs up to 0.4.0, which decode a file before they save it.
+///
+/// The CLI of 0.2.0 rejects the settings that were added later. The state therefore has their defaults, which are not
+/// encoded, and the real settings follow it, where those CLIs do not look.
+///
+/// # Panics
+///
+/// Never, because all settings can be encoded.
+pub fn write_for_early_clis(state: &State, cluster: &str, version: &str, time: Timestamp) -> Vec<u8> {
+    let defaults = Settings::default();
+    let early = Settings {
+        volume_retention_ms: defaults.volume_retention_ms,
+        haproxy_groups: defaults.haproxy_groups,
+        preview_domain: defaults.preview_domain,
+        consul_references: defaults.consul_references,
+        cost_cpu_percent: defaults.cost_cpu_percent,
+        ..state.settings().clone()
     };
-    snapshot_file::pack(&head, &encode_state(state))
+    let mut body = encode_state(&state.clone().with_settings(early));
+    body.extend(rmp_serde::to_vec_named(state.settings()).expect("the settings serialize"));
+    let file = snapshot_file::pack(&header(state, cluster, version, time), &body);
+    snapshot_file::for_early_clis(&file).unwrap_or(file)
 }
 
 /// Decodes a snapshot and verifies its checksum.
@@ -54,8 +71,26 @@ pub fn write(state: &State, cluster: &str, version: &str, time: Timestamp) -> Ve
 /// Fails if the file is not a snapshot, is corrupt or is too new.
 pub fn read(bytes: &[u8]) -> Result<Snapshot, SnapshotError> {
     let Unpacked { head, state } = snapshot_file::unpack(bytes)?;
-    let state = decode_state(&state).map_err(|error| SnapshotError::Unreadable(error.to_string()))?;
+    let state = decode_body(&state).map_err(|error| SnapshotError::Unreadable(error.to_string()))?;
     Ok(Snapshot { head, state: state.indexed() })
+}
+
+fn header(state: &State, cluster: &str, version: &str, time: Timestamp) -> SnapshotHeader {
+    SnapshotHeader {
+        cluster: cluster.to_owned(),
+        id: state.cluster().to_string(),
+        format_version: state.format_version(),
+        index: state.index(),
+        time: time.to_string(),
+        version: version.to_owned(),
+    }
+}
+
+/// Decodes a state, and the settings that [`write_for_early_clis`] puts after it.
+fn decode_body(mut body: &[u8]) -> Result<State, rmp_serde::decode::Error> {
+    let state = decode_state(body)?;
+    let IgnoredAny = rmp_serde::from_read(&mut body)?;
+    Ok(if body.is_empty() { state } else { state.with_settings(rmp_serde::from_slice(body)?) })
 }
 
 #[cfg(test)]
@@ -91,10 +126,22 @@ mod tests {
     fn file_for_early_clis_keeps_its_state_and_format_version() {
         let Unpacked { head, state } = snapshot_file::unpack(&snapshot()).unwrap();
         let head = SnapshotHeader { format_version: 13, ..head };
-        let bytes = for_early_clis(&snapshot_file::pack(&head, &state)).unwrap();
+        let bytes = snapshot_file::for_early_clis(&snapshot_file::pack(&head, &state)).unwrap();
         assert!(String::from_utf8_lossy(&bytes).contains("\nlevel: 10\n"));
         let unpacked = snapshot_file::unpack(&bytes).unwrap();
         assert_eq!((unpacked.head, unpacked.state), (head, state));
+    }
+
+    #[test]
+    fn file_for_early_clis_hides_later_settings_and_restores_them() {
+        let settings =
+            Settings { preview_domain: Some("example.net".into()), volume_retention_ms: 7, ..Settings::default() };
+        let state = cluster::testing::cluster_of(3).with_settings(settings);
+        let bytes = write_for_early_clis(&state, "prod", "1.1.0", Timestamp::default());
+        let visible = decode_state(&snapshot_file::unpack(&bytes).unwrap().state).unwrap();
+        assert_eq!(visible.settings(), &Settings::default());
+        assert_eq!(read(&bytes).unwrap().state.settings(), state.settings());
+        assert_eq!(summarize(&bytes).unwrap().n_nodes, 3);
     }
 
     #[test]

@@ -8,9 +8,8 @@ use crate::transport::request::Request;
 use crate::transport::response::ok;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
-use background::cluster_backups;
 use cluster::Settings;
-use control::{Freshness, SubmitError};
+use control::{Freshness, SubmitError, snapshot};
 use http::{HeaderValue, StatusCode, header};
 use prometheus::proto::MetricFamily;
 use wire::v2;
@@ -176,9 +175,10 @@ pub(crate) fn plugins() -> Response {
 /// `GET /v3/snapshot`: downloads the full cluster state.
 pub(crate) async fn snapshot(api: &Api, request: &Request) -> Result<Response, Error> {
     let state = api.state().await?;
-    let bytes = cluster_backups::encode(state, &api.config.cluster, &api.config.version, api.control.now()).await?;
-    let bytes =
-        if request.is_from_early_cli() { control::snapshot::for_early_clis(&bytes).unwrap_or(bytes) } else { bytes };
+    let write = if request.is_from_early_cli() { snapshot::write_for_early_clis } else { snapshot::write };
+    let (cluster, version, now) = (api.config.cluster.clone(), api.config.version.clone(), api.control.now());
+    let encoded = tokio::task::spawn_blocking(move || write(&state, &cluster, &version, now));
+    let bytes = encoded.await.map_err(|_| Error::Panicked)?;
     let mut response = Response::new(Body::from(bytes));
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
     Ok(response)
