@@ -2,6 +2,7 @@
 
 mod applied;
 mod backups;
+mod cancelled_dump;
 mod documented;
 mod interrupted;
 mod point_in_time;

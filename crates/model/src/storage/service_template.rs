@@ -45,6 +45,7 @@ const SCRIPTS: &[(u32, u64)] = &[
     (2, 0x861d_0dd9_0db0_9dfb), // valkey run
     (3, 0x3c5d_04d6_3827_0627), // postgres run
     (3, 0x32ce_aab8_2348_f5d9), // postgres health
+    (3, 0xc32f_9611_89d5_d8db), // postgres dump
     (3, 0x6d80_dd0d_4cc3_13da), // postgres replica run
     (3, 0xee23_40bf_2fa3_c8d1), // postgres replica command
     (3, 0x290d_1b82_ec99_521a), // mysql run
