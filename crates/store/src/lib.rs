@@ -143,7 +143,7 @@ pub fn describe(error: &dyn std::error::Error) -> String {
             text = format!("{text}: {cause}");
         }
     }
-    text
+    if text.contains("<Code>NoSuchBucket</Code>") { "the bucket does not exist; create it".to_owned() } else { text }
 }
 
 fn for_short_requests(builder: AmazonS3Builder) -> AmazonS3Builder {
@@ -173,6 +173,13 @@ mod tests {
             let config = Args { endpoint: Some(endpoint.to_owned()), ..Args::default() }.check("s3://data/prod");
             assert_eq!(config.unwrap().endpoint_without_bucket().as_deref(), expected);
         }
+    }
+
+    #[test]
+    fn describes_a_missing_bucket_without_the_response() {
+        let described = |code| describe(&std::io::Error::other(format!("404: <Error><Code>{code}</Code></Error>")));
+        assert_eq!(described("NoSuchBucket"), "the bucket does not exist; create it");
+        assert!(described("NoSuchKey").starts_with("404"));
     }
 
     #[test]
