@@ -1,8 +1,10 @@
 # Alerting rules for Ekiden. Page someone for `critical` alerts; handle `warning` alerts the same day.
 #
 # Each alert has a runbook, which also works offline: `ekiden runbook NAME`.
-# Most rules render `ekiden_problem`, the leader's list of problems; their one-minute range bridges a leader change.
-# The others need metrics that the leader does not have.
+# Most rules have three parts: a condition on metrics, `unless` its problem is muted, `or` the leader lists that problem.
+# The first works without a leader, and sets the labels and timing on which routes and silences depend.
+# Only the leader exports `ekiden_problem`, so a range bridges a leader change where `for` is much longer than that range.
+# The list does not know scrape addresses, so `or on ()` uses it only while no scraped target has the condition.
 # To test the rules, run `promtool test rules alerts.test.yml`.
 
 groups:
@@ -18,12 +20,11 @@ groups:
           runbook: ekiden runbook EkidenNoLeader
 
       - alert: EkidenMemberDown
-        # Without a leader there is no list, so the scrapes decide.
         expr: >-
-          max by (instance) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenMemberDown",muted="false"}[1m]), "instance", "$1", "subject", "(.*)"))
-          or (up{job="ekiden-members"} == 0 unless on () ekiden_raft_leading == 1)
-        for: 3m
+          up{job="ekiden-members"} == 0
+          unless on (instance) label_replace(max_over_time(ekiden_problem{alert="EkidenMemberDown",muted="true"}[1m]), "instance", "$1", "subject", "(.*)")
+          or on () max by (instance) (label_replace(ekiden_problem{alert="EkidenMemberDown",muted="false"}, "instance", "$1", "subject", "(.*)"))
+        for: 2m
         labels: { severity: warning }
         annotations:
           summary: Server {{ $labels.instance }} is unreachable.
@@ -50,8 +51,9 @@ groups:
 
       - alert: EkidenClocksApart
         expr: >-
-          max by (instance) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenClocksApart",muted="false"}[1m]), "instance", "$1", "subject", "(.*)"))
+          abs(ekiden_clock_ahead_seconds) > 2
+          unless on (instance) label_replace(max_over_time(ekiden_problem{alert="EkidenClocksApart",muted="true"}[1m]), "instance", "$1", "subject", "(.*)")
+          or on () max by (instance) (label_replace(max_over_time(ekiden_problem{alert="EkidenClocksApart",muted="false"}[1m]), "instance", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -72,8 +74,9 @@ groups:
 
       - alert: EkidenBackupOld
         expr: >-
-          max by (instance) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenBackupOld",muted="false"}[1m]), "instance", "$1", "subject", "(.*)"))
+          time() - ekiden_backup_last_success_seconds > 2 * ekiden_backup_every_seconds
+          unless on (instance) label_replace(max_over_time(ekiden_problem{alert="EkidenBackupOld",muted="true"}[1m]), "instance", "$1", "subject", "(.*)")
+          or on () max by (instance) (label_replace(max_over_time(ekiden_problem{alert="EkidenBackupOld",muted="false"}[1m]), "instance", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -96,8 +99,9 @@ groups:
     rules:
       - alert: EkidenNodeLost
         expr: >-
-          max by (node) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenNodeLost",muted="false",severity!="notice"}[1m]), "node", "$1", "subject", "(.*)"))
+          max by (node) (ekiden_node_status{status="lost"}) == 1
+          unless on (node) label_replace(max_over_time(ekiden_problem{alert="EkidenNodeLost",muted="true"}[1m]), "node", "$1", "subject", "(.*)")
+          or max by (node) (label_replace(max_over_time(ekiden_problem{alert="EkidenNodeLost",muted="false",severity!="notice"}[1m]), "node", "$1", "subject", "(.*)"))
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -106,8 +110,11 @@ groups:
           runbook: ekiden runbook EkidenNodeLost
 
       - alert: EkidenManyNodesSilent
-        expr: max(max_over_time(ekiden_problem{alert="EkidenManyNodesSilent",muted="false"}[1m]))
-        for: 2m
+        expr: >-
+          max(ekiden_breaker_open) == 1
+          unless on () max_over_time(ekiden_problem{alert="EkidenManyNodesSilent",muted="true"}[1m])
+          or max(ekiden_problem{alert="EkidenManyNodesSilent",muted="false"})
+        for: 1m
         labels: { severity: critical }
         annotations:
           summary: The node-loss circuit breaker has tripped because many nodes are unresponsive.
@@ -116,8 +123,9 @@ groups:
 
       - alert: EkidenNodeDegraded
         expr: >-
-          max by (node) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenNodeDegraded",muted="false",severity!="notice"}[1m]), "node", "$1", "subject", "(.*)"))
+          max by (node) (ekiden_node_status{status="degraded"}) == 1
+          unless on (node) label_replace(max_over_time(ekiden_problem{alert=~"Ekiden(NodeDegraded|DockerAway|DiskPressure|ConsulAway)",muted="true"}[1m]), "node", "$1", "subject", "(.*)")
+          or max by (node) (label_replace(max_over_time(ekiden_problem{alert="EkidenNodeDegraded",muted="false",severity!="notice"}[1m]), "node", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -127,8 +135,9 @@ groups:
 
       - alert: EkidenDiskPressure
         expr: >-
-          max by (node) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenDiskPressure",muted="false",severity!="notice"}[1m]), "node", "$1", "subject", "(.*)"))
+          max by (node) (ekiden_node_condition{condition="disk-pressure"}) == 1
+          unless on (node) label_replace(max_over_time(ekiden_problem{alert="EkidenDiskPressure",muted="true"}[1m]), "node", "$1", "subject", "(.*)")
+          or max by (node) (label_replace(max_over_time(ekiden_problem{alert="EkidenDiskPressure",muted="false",severity!="notice"}[1m]), "node", "$1", "subject", "(.*)"))
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -138,8 +147,9 @@ groups:
 
       - alert: EkidenNodeClockWrong
         expr: >-
-          max by (node) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenNodeClockWrong",muted="false"}[1m]), "node", "$1", "subject", "(.*)"))
+          max by (node) (ekiden_node_condition{condition="clock-wrong"}) == 1
+          unless on (node) label_replace(max_over_time(ekiden_problem{alert="EkidenNodeClockWrong",muted="true"}[1m]), "node", "$1", "subject", "(.*)")
+          or max by (node) (label_replace(max_over_time(ekiden_problem{alert="EkidenNodeClockWrong",muted="false"}[1m]), "node", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -158,39 +168,46 @@ groups:
 
       - alert: EkidenGatewayDown
         expr: >-
-          max by (instance) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenGatewayDown",muted="false"}[1m]), "instance", "$1", "subject", "(.*)"))
-        for: 2m
+          up{job="ekiden-gateways"} == 0
+          or on () max by (instance) (label_replace(ekiden_problem{alert="EkidenGatewayDown",muted="false"}, "instance", "$1", "subject", "(.*)"))
+        for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The gateway on node {{ $labels.instance }} is not connected.
+          summary: The gateway at {{ $labels.instance }} is unreachable.
           description: Without its gateway, a node's instances get no routed traffic and cannot reach other apps by name.
           runbook: ekiden runbook EkidenGatewayDown
 
       - alert: EkidenDockerAway
         expr: >-
-          max by (instance) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenDockerAway",muted="false",severity!="notice"}[1m]), "instance", "$1", "subject", "(.*)"))
+          sum by (instance) (rate(ekiden_agent_docker_seconds_count{result="away"}[5m])) > 0
+          or on () max by (instance) (label_replace(max_over_time(ekiden_problem{alert="EkidenDockerAway",muted="false",severity!="notice"}[1m]), "instance", "$1", "subject", "(.*)"))
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: The Docker daemon of node {{ $labels.instance }} is not responding.
+          summary: The Docker daemon at {{ $labels.instance }} is not responding.
           description: The node cannot start or stop containers. Running containers continue if live-restore is enabled.
           runbook: ekiden runbook EkidenDockerAway
 
       - alert: EkidenConsulAway
         expr: >-
-          max by (instance) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenConsulAway",muted="false",severity!="notice"}[1m]), "instance", "$1", "subject", "(.*)"))
+          sum by (instance) (rate(ekiden_agent_consul_requests_total{result="failed"}[5m])) > 0
+          or on () max by (instance) (label_replace(max_over_time(ekiden_problem{alert="EkidenConsulAway",muted="false",severity!="notice"}[1m]), "instance", "$1", "subject", "(.*)"))
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: Consul requests from node {{ $labels.instance }} are failing.
+          summary: Consul requests from the agent at {{ $labels.instance }} are failing.
           description: New instances on this node are not registered, and stopped instances stay registered.
           runbook: ekiden runbook EkidenConsulAway
 
       - alert: EkidenLittleRoom
-        expr: max(max_over_time(ekiden_problem{alert="EkidenLittleRoom",muted="false"}[1m]))
+        expr: >-
+          (sum(max by (node) (ekiden_node_memory_bytes{kind="used"}))
+          / sum(max by (node) (ekiden_node_memory_bytes{kind="capacity"})) > 0.9
+          or
+          sum(max by (node) (ekiden_node_cpu_cores{kind="used"}))
+          / sum(max by (node) (ekiden_node_cpu_cores{kind="capacity"})) > 0.9)
+          unless on () max_over_time(ekiden_problem{alert="EkidenLittleRoom",muted="true"}[1m])
+          or max(max_over_time(ekiden_problem{alert="EkidenLittleRoom",muted="false"}[1m]))
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -202,9 +219,11 @@ groups:
     rules:
       - alert: EkidenAppDown
         expr: >-
-          max by (app) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenAppDown",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
-        for: 3m
+          max by (app) (ekiden_app_instances{state="wanted"}) > 0
+          and max by (app) (ekiden_app_instances{state="serving"}) == 0
+          unless on (app) label_replace(max_over_time(ekiden_problem{code=~"app-down|app-unchecked",muted="true"}[1m]), "app", "$1", "subject", "(.*)")
+          or max by (app) (label_replace(ekiden_problem{alert="EkidenAppDown",muted="false"}, "app", "$1", "subject", "(.*)"))
+        for: 2m
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.app }} has no healthy instances.'
@@ -213,8 +232,9 @@ groups:
 
       - alert: EkidenAppCrashLooping
         expr: >-
-          max by (app) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenAppCrashLooping",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
+          max by (app) (ekiden_app_status{status="crash-looping"}) == 1
+          unless on (app) label_replace(max_over_time(ekiden_problem{alert="EkidenAppCrashLooping",muted="true"}[1m]), "app", "$1", "subject", "(.*)")
+          or max by (app) (label_replace(max_over_time(ekiden_problem{alert="EkidenAppCrashLooping",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -224,8 +244,9 @@ groups:
 
       - alert: EkidenAppWaiting
         expr: >-
-          max by (app) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenAppWaiting",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
+          max by (app) (ekiden_app_status{status=~"waiting|delayed"}) == 1
+          unless on (app) label_replace(max_over_time(ekiden_problem{alert="EkidenAppWaiting",muted="true"}[1m]), "app", "$1", "subject", "(.*)")
+          or max by (app) (label_replace(max_over_time(ekiden_problem{alert="EkidenAppWaiting",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -235,8 +256,9 @@ groups:
 
       - alert: EkidenAppDegraded
         expr: >-
-          max by (app) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenAppDegraded",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
+          max by (app) (ekiden_app_status{status=~"degraded|lost"}) == 1
+          unless on (app) label_replace(max_over_time(ekiden_problem{code=~"app-(degraded|down|unchecked)|no-synchronous-standby|replica-out-of-sync",muted="true"}[1m]), "app", "$1", "subject", "(.*)")
+          or max by (app) (label_replace(max_over_time(ekiden_problem{alert="EkidenAppDegraded",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -245,7 +267,10 @@ groups:
           runbook: ekiden runbook EkidenAppDegraded
 
       - alert: EkidenDeploymentFailed
-        expr: max(max_over_time(ekiden_problem{alert="EkidenDeploymentFailed",muted="false"}[1m]))
+        expr: >-
+          sum(increase(ekiden_deployment_seconds_count{result="failed"}[15m])) > 0
+          unless on () max_over_time(ekiden_problem{alert="EkidenDeploymentFailed",muted="true"}[1m])
+          or max(max_over_time(ekiden_problem{alert="EkidenDeploymentFailed",muted="false"}[1m]))
         labels: { severity: warning }
         annotations:
           summary: A deployment failed in the last 15 minutes.
@@ -280,8 +305,9 @@ groups:
 
       - alert: EkidenBudgetSpent
         expr: >-
-          max by (group) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenBudgetSpent",muted="false"}[1m]), "group", "$1", "subject", "(.*)"))
+          max by (group) (ekiden_budget{kind="spent"}) / max by (group) (ekiden_budget{kind="limit"}) >= 0.8
+          unless on (group) label_replace(max_over_time(ekiden_problem{alert="EkidenBudgetSpent",muted="true"}[1m]), "group", "$1", "subject", "(.*)")
+          or max by (group) (label_replace(max_over_time(ekiden_problem{alert="EkidenBudgetSpent",muted="false"}[1m]), "group", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -291,9 +317,10 @@ groups:
 
       - alert: EkidenBudgetForecast
         expr: >-
-          max by (group) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenBudgetForecast",muted="false"}[1m]), "group", "$1", "subject", "(.*)"))
-        for: 2m
+          max by (group) (ekiden_budget{kind="forecast"}) / max by (group) (ekiden_budget{kind="limit"}) > 1
+          unless on (group) label_replace(max_over_time(ekiden_problem{alert="EkidenBudgetForecast",muted="true"}[1m]), "group", "$1", "subject", "(.*)")
+          or max by (group) (label_replace(max_over_time(ekiden_problem{alert="EkidenBudgetForecast",muted="false"}[1m]), "group", "$1", "subject", "(.*)"))
+        for: 30m
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.group }} will exceed its budget for this month.'
@@ -302,8 +329,10 @@ groups:
 
       - alert: EkidenRouteCertificateExpiring
         expr: >-
-          max by (name) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenRouteCertificateExpiring",muted="false"}[1m]), "name", "$1", "subject", "(.*)"))
+          max by (name) (ekiden_route_certificate_until_seconds) - time()
+          < clamp_max(max by (name) (ekiden_route_certificate_lifetime_seconds) / 6, 14 * 86400)
+          unless on (name) label_replace(max_over_time(ekiden_problem{alert="EkidenRouteCertificateExpiring",muted="true"}[1m]), "name", "$1", "subject", "(.*)")
+          or max by (name) (label_replace(max_over_time(ekiden_problem{alert="EkidenRouteCertificateExpiring",muted="false"}[1m]), "name", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -313,8 +342,9 @@ groups:
 
       - alert: EkidenRouteCertificateFailing
         expr: >-
-          max by (name) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenRouteCertificateFailing",muted="false"}[1m]), "name", "$1", "subject", "(.*)"))
+          max by (name) (ekiden_route_certificate_failures) > 0
+          unless on (name) label_replace(max_over_time(ekiden_problem{alert="EkidenRouteCertificateFailing",muted="true"}[1m]), "name", "$1", "subject", "(.*)")
+          or max by (name) (label_replace(max_over_time(ekiden_problem{alert="EkidenRouteCertificateFailing",muted="false"}[1m]), "name", "$1", "subject", "(.*)"))
         for: 30m
         labels: { severity: warning }
         annotations:
@@ -323,9 +353,11 @@ groups:
           runbook: ekiden runbook EkidenRouteCertificateFailing
 
       - alert: EkidenDataBackupFailing
+        # Only the leader exports these series, so the range bridges a leader change.
         expr: >-
-          max by (app) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenDataBackupFailing",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
+          max by (app) (max_over_time(ekiden_app_backup_status{status=~"failed|late|unknown"}[2m])) > 0
+          unless on (app) label_replace(max_over_time(ekiden_problem{alert="EkidenDataBackupFailing",muted="true"}[1m]), "app", "$1", "subject", "(.*)")
+          or max by (app) (label_replace(max_over_time(ekiden_problem{alert="EkidenDataBackupFailing",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -335,8 +367,9 @@ groups:
 
       - alert: EkidenWalArchiveFailing
         expr: >-
-          max by (app) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenWalArchiveFailing",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
+          max by (app) (max_over_time(ekiden_agent_wal_archive_failing[2m])) > 0
+          unless on (app) label_replace(max_over_time(ekiden_problem{alert="EkidenWalArchiveFailing",muted="true"}[1m]), "app", "$1", "subject", "(.*)")
+          or max by (app) (label_replace(max_over_time(ekiden_problem{alert="EkidenWalArchiveFailing",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
         for: 5m
         labels: { severity: critical }
         annotations:
@@ -346,8 +379,9 @@ groups:
 
       - alert: EkidenDataBackupOnNode
         expr: >-
-          max by (app) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenDataBackupOnNode",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
+          max by (app) (max_over_time(ekiden_app_backup_node_local[2m])) > 0
+          unless on (app) label_replace(max_over_time(ekiden_problem{alert="EkidenDataBackupOnNode",muted="true"}[1m]), "app", "$1", "subject", "(.*)")
+          or max by (app) (label_replace(max_over_time(ekiden_problem{alert="EkidenDataBackupOnNode",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
         for: 30m
         labels: { severity: warning }
         annotations:
@@ -357,8 +391,10 @@ groups:
 
       - alert: EkidenDataBackupVerificationFailed
         expr: >-
-          max by (app) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenDataBackupVerificationFailed",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
+          max by (app) (last_over_time(ekiden_app_backup_verification_duration_seconds[2m]))
+          and max by (app) (max_over_time(ekiden_app_backup_verification_status{status="failed"}[2m])) > 0
+          unless on (app) label_replace(max_over_time(ekiden_problem{alert="EkidenDataBackupVerificationFailed",muted="true"}[1m]), "app", "$1", "subject", "(.*)")
+          or max by (app) (label_replace(max_over_time(ekiden_problem{alert="EkidenDataBackupVerificationFailed",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
         for: 5m
         labels: { severity: critical }
         annotations:
@@ -368,8 +404,9 @@ groups:
 
       - alert: EkidenDataBackupUnverified
         expr: >-
-          max by (app) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenDataBackupUnverified",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
+          max by (app) (max_over_time(ekiden_app_backup_verification_status{status="skipped"}[2m])) > 0
+          unless on (app) label_replace(max_over_time(ekiden_problem{alert="EkidenDataBackupUnverified",muted="true"}[1m]), "app", "$1", "subject", "(.*)")
+          or max by (app) (label_replace(max_over_time(ekiden_problem{alert="EkidenDataBackupUnverified",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
         for: 30m
         labels: { severity: warning }
         annotations:
@@ -379,8 +416,9 @@ groups:
 
       - alert: EkidenReplicaOutOfSync
         expr: >-
-          max by (app) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenReplicaOutOfSync",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
+          max by (app) (last_over_time(ekiden_replicas_out_of_sync[2m])) > 0
+          unless on (app) label_replace(max_over_time(ekiden_problem{alert="EkidenReplicaOutOfSync",muted="true"}[1m]), "app", "$1", "subject", "(.*)")
+          or max by (app) (label_replace(max_over_time(ekiden_problem{alert="EkidenReplicaOutOfSync",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -390,19 +428,21 @@ groups:
 
       - alert: EkidenVolumeNearlyFull
         expr: >-
-          max by (app) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenVolumeNearlyFull",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
+          max by (app, node) (max_over_time(ekiden_volume_used_bytes[2m]) / max_over_time(ekiden_volume_size_bytes[2m])) > 0.9
+          unless on (app) label_replace(max_over_time(ekiden_problem{alert="EkidenVolumeNearlyFull",muted="true"}[1m]), "app", "$1", "subject", "(.*)")
+          or on (app) max by (app) (label_replace(max_over_time(ekiden_problem{alert="EkidenVolumeNearlyFull",muted="false"}[1m]), "app", "$1", "subject", "(.*)"))
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: A volume of {{ $labels.app }} uses over 90% of its size.
+          summary: A volume of {{ $labels.app }}{{ with $labels.node }} on {{ . }}{{ end }} uses over 90% of its size.
           description: The size is not enforced, so the volume can take space that others count on.
           runbook: ekiden runbook EkidenVolumeNearlyFull
 
       - alert: EkidenVolumeDiskNearlyFull
         expr: >-
-          max by (node) (label_replace(
-            max_over_time(ekiden_problem{alert="EkidenVolumeDiskNearlyFull",muted="false"}[1m]), "node", "$1", "subject", "(.*)"))
+          min by (node) (min_over_time(ekiden_volume_disk_free_bytes[2m]) / max_over_time(ekiden_volume_disk_bytes[2m])) < 0.1
+          unless on (node) label_replace(max_over_time(ekiden_problem{alert="EkidenVolumeDiskNearlyFull",muted="true"}[1m]), "node", "$1", "subject", "(.*)")
+          or max by (node) (label_replace(max_over_time(ekiden_problem{alert="EkidenVolumeDiskNearlyFull",muted="false"}[1m]), "node", "$1", "subject", "(.*)"))
         for: 5m
         labels: { severity: critical }
         annotations:
