@@ -13,12 +13,16 @@ fn member(address: &str, status: &str) -> Value {
 }
 
 fn servers(members: &[Value]) -> FakeServer {
+    with_apps(members, &[])
+}
+
+fn with_apps(members: &[Value], apps: &[Value]) -> FakeServer {
     FakeServer::new()
         .on("GET /ping", 200, "\"pong\"")
         .on("GET /v3/members", 200, json!({ "members": members }))
         .on("GET /v2/leader", 200, json!({ "leader": "a" }))
         .on("GET /v3/nodes", 200, json!({ "nodes": [] }))
-        .on("GET /v3/apps", 200, json!({ "apps": [summary("/db", "crash-looping", "exit code 1", [1, 0, 0])] }))
+        .on("GET /v3/apps", 200, json!({ "apps": apps }))
 }
 
 fn cluster(status: u16, list: &Value) -> FakeServer {
@@ -100,7 +104,10 @@ async fn only_notices_and_muted_problems_leave_the_status_green() {
 
 #[tokio::test]
 async fn an_older_server_still_yields_failing_apps_and_what_was_not_checked() {
-    let fake = cluster(404, &json!({ "message": "URI not found" }));
+    let missing = json!({ "message": "URI not found" });
+    let fake = with_apps(&[member("a", "leading")], &[summary("/db", "crash-looping", "exit code 1", [1, 0, 0])])
+        .on("GET /v3/problems", 404, &missing)
+        .on("GET /v3/problems?refresh=true", 404, &missing);
     for (line, exit_code) in [("status", 0), ("doctor", 1), ("problem list", 0)] {
         let seen = fake.run(line).await;
         assert!(seen.contains("crash-looping: exit code 1") && seen.contains("not checked: backups"), "{seen}");

@@ -81,6 +81,36 @@ Nothing needs attention.
 }
 
 #[tokio::test]
+async fn status_shows_unusual_statuses_that_the_list_omits_unless_they_are_muted() {
+    let mut muted = problem("node-lost", "vm-3", "vm-3 is lost");
+    muted["mute"] = json!({ "code": "node-lost", "subject": "vm-3", "until": V2, "reason": "repair", "by": "admin" });
+    let nodes = [node("vm-1", "cordoned"), node("vm-2", "lost"), node("vm-3", "lost")];
+    let gateway =
+        ::wire::v3::Gateway { node: "vm-1".to_owned(), problems: vec!["no names".to_owned()], ..Default::default() };
+    let fake = FakeServer::new()
+        .on("GET /v3/problems", 200, problems(vec![muted]))
+        .on("GET /v2/leader", 200, json!({ "leader": "a:8080" }))
+        .on("GET /v3/nodes", 200, json!({ "nodes": nodes }))
+        .on("GET /v3/members", 200, json!({ "members": [{ "address": "b:8080", "status": "unreachable" }] }))
+        .on("GET /v3/gateways", 200, json!({ "gateways": [gateway] }))
+        .on("GET /v3/apps", 200, json!({ "apps": [summary("/web", "degraded", "1 of 2", [2, 1, 1])] }));
+    let seen = fake.run("status -o json").await;
+    let seen = seen.trim_start_matches("-- stdout\n").trim_end_matches("-- exit 0\n");
+    assert_eq!(
+        serde_json::from_str::<Value>(seen).unwrap()["attention"],
+        json!([
+            { "id": "vm-1", "status": "cordoned", "next": "ekiden explain vm-1" },
+            { "id": "vm-2", "status": "lost", "next": "ekiden explain vm-2" },
+            { "id": "/web", "status": "degraded", "next": "ekiden explain /web" },
+            { "id": "b:8080", "status": "server-unreachable", "next": "ekiden cluster doctor" },
+            { "id": "vm-1", "status": "gateway-problem", "next": "ekiden route gateways" },
+        ])
+    );
+    let text = fake.run("status").await;
+    assert!(text.contains("\nvm-1       cordoned") && text.ends_with("-- exit 0\n"), "{text}");
+}
+
+#[tokio::test]
 async fn status_of_app_shows_details() {
     let mut crash = summary("/demo/crash", "crash-looping", "exit code 1", [1, 0, 0]);
     (crash["restarts"], crash["nextRetryAt"]) = (json!(14), json!("2026-11-21T05:25:00.000Z"));

@@ -1,6 +1,7 @@
 //! `ekiden status`: an overview of the cluster, or of one app, pod or group.
 
 mod attention;
+mod unlisted;
 
 use super::operation;
 use super::problem::report;
@@ -57,7 +58,9 @@ async fn print_cluster(session: &mut Session<'_>, group: &str) -> Result<()> {
     let (nodes, nodes_json) = session.request::<NodeList>(Request::get("/v3/nodes")).await?;
     let (apps, apps_json) = session.request::<AppSummaryList>(apps_request(group)).await?;
     let leader = session.request_optional::<LeaderInfo>(Request::get("/v2/leader")).await?.map(|it| it.0.leader);
-    let problems = report::fetch_or_unchecked(session, group).await;
+    let mut problems = report::fetch_or_unchecked(session, group).await;
+    let unusual: Vec<_> = apps.apps.iter().filter(|app| explain_command(app).is_some()).collect();
+    let is_complete = unlisted::add(session, &mut problems, &nodes.nodes, &unusual).await;
     if session.is_json() {
         return session.json(&json!({
             "leader": leader,
@@ -90,7 +93,7 @@ async fn print_cluster(session: &mut Session<'_>, group: &str) -> Result<()> {
         session.data(&glance)?;
     }
     let has_warnings = urls::warn(session, &routes);
-    attention::print(session, &problems, &apps.apps, has_warnings || lacks_routes)
+    attention::print(session, &problems, &apps.apps, has_warnings || lacks_routes || !is_complete)
 }
 
 /// Formats counts by status, most frequent first: `3: 2 ready, 1 lost`.

@@ -18,7 +18,11 @@ const FIXES_MAX: usize = 10;
 pub(super) fn to_json(list: &ProblemList, group: &str) -> Vec<Value> {
     let problems = list.all().filter(|problem| problem.needs_attention()).map(|problem| {
         let ClusterProblem { subject, status, code, severity, .. } = problem;
-        json!({ "id": subject.id, "status": status, "next": next(problem, true), "code": code, "severity": severity })
+        let mut row = json!({ "id": subject.id, "status": status, "next": next(problem, true) });
+        if !code.is_empty() {
+            (row["code"], row["severity"]) = (json!(code), json!(severity));
+        }
+        row
     });
     let unchecked = json!({ "id": group, "status": "not-checked", "next": "ekiden cluster doctor" });
     problems.chain((!list.not_checked.is_empty()).then_some(unchecked)).collect()
