@@ -26,6 +26,9 @@ use crate::observations::Observations;
 use cluster::State;
 use model::ClusterTime;
 
+/// A gateway that has missed three reports may be down, although its connection is still open.
+const GATEWAY_SILENT_MS: u64 = 6_000;
+
 /// The arguments of a check.
 #[derive(Clone, Copy)]
 struct Input<'a> {

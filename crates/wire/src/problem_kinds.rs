@@ -130,6 +130,8 @@ kinds! {
 
     /// An app has no healthy instance.
     AppDown("app-down", Critical, "apps", "EkidenAppDown", status: "degraded");
+    /// An app's health cannot be checked.
+    AppUnchecked("app-unchecked", Warning, "apps", "app-unchecked", status: "lost");
     /// An app's instances keep exiting.
     AppCrashLooping("app-crash-looping", Critical, "apps", "EkidenAppCrashLooping", status: "crash-looping");
     /// An app cannot start its missing instances.

@@ -1,10 +1,10 @@
 //! Decides whether an app's missing instances are a fault or a part of planned work, and finds their cause.
 
-use super::{Input, with_reason};
+use super::{GATEWAY_SILENT_MS, Input, with_reason};
 use crate::{Kind, Problem, Severity, Subject};
 use cluster::State;
 use cluster::scheduling::status::StatusKind;
-use model::{App, AppId, Canary, NodeId};
+use model::{App, AppId, Canary, NodeId, ReplicationPhase};
 use std::collections::BTreeSet;
 use wire::v3::AppSummary;
 
@@ -55,7 +55,7 @@ pub(super) fn problems(input: Input<'_>, app: &App, summary: &AppSummary, status
             if status.is_queued() { Some(launch_hold_s) } else { shortfall_hold_s(state, app, serving) }
     {
         let problem = match serving {
-            0 => Problem::new(Kind::AppDown, id, format!("{id} has no healthy instance")),
+            0 => outage(input, app, "has no healthy instance"),
             _ => Problem::new(Kind::AppDegraded, id, format!("{id} is degraded: {serving} of {wanted} are healthy")),
         };
         // An app that waits for capacity has usually never run.
@@ -63,6 +63,26 @@ pub(super) fn problems(input: Input<'_>, app: &App, summary: &AppSummary, status
         problems.push(problem.hold_s(hold_s));
     }
     problems.into_iter().map(|problem| with_causes(state, app, problem.since(since))).collect()
+}
+
+/// Reports an app as down, unless its requests still go to a node that has lost only its agent.
+pub(super) fn outage(Input { state, seen, .. }: Input<'_>, app: &App, predicate: &str) -> Problem {
+    let (id, endpoints) = (&app.id, cluster::routing_table::endpoints(state, app));
+    let routed = endpoints.iter().filter_map(|endpoint| state.instance(endpoint.instance)).filter(|instance| {
+        let roles = app.replication.as_ref();
+        roles
+            .is_none_or(|roles| roles.phase == ReplicationPhase::Serving && Some(roles.primary) == instance.reservation)
+    });
+    let without_agent = routed.filter_map(|instance| state.node(&instance.node)).find(|node| {
+        let agent = &node.description.agent;
+        node.is_lost()
+            && seen.gateways.connected.contains_key(agent)
+            && seen.outcomes.gateways.get(agent).is_some_and(|report| report.age_ms <= GATEWAY_SILENT_MS)
+    });
+    let Some(node) = without_agent else { return Problem::new(Kind::AppDown, id, format!("{id} {predicate}")) };
+    let message =
+        format!("{id} could not be checked: the agent on {} is silent, but its gateway still routes to it", node.id());
+    Problem::new(Kind::AppUnchecked, id, message).caused_by_loss_of(node.id())
 }
 
 pub(super) fn is_moving_data(app: &App) -> bool {

@@ -1,7 +1,7 @@
 //! Checks that a replicated service has a primary, and would survive its loss.
 
 use super::Input;
-use super::availability::{GROWTH_HOLD_S, RESTART_HOLD_S, UNEXPLAINED_HOLD_S, is_moving_data, with_causes};
+use super::availability::{GROWTH_HOLD_S, RESTART_HOLD_S, UNEXPLAINED_HOLD_S, is_moving_data, outage, with_causes};
 use crate::{Findings, Fix, Kind, Problem};
 use cluster::state::replicas::is_up;
 use model::{App, PromotionCause, ReplicationPhase};
@@ -9,7 +9,7 @@ use model::{App, PromotionCause, ReplicationPhase};
 /// How long a cordon excuses the replica on its node. A forgotten one must not leave a database unprotected.
 const MAINTENANCE_MS: u64 = 60 * 60 * 1000;
 
-pub(super) fn check(Input { state, now, .. }: Input<'_>, app: &App, found: &mut Findings) {
+pub(super) fn check(input @ Input { state, now, .. }: Input<'_>, app: &App, found: &mut Findings) {
     let Some(roles) = app.replication.as_deref().filter(|_| app.is_replicated() && app.desired_count() > 0) else {
         return;
     };
@@ -32,7 +32,7 @@ pub(super) fn check(Input { state, now, .. }: Input<'_>, app: &App, found: &mut 
             (false, true) => RESTART_HOLD_S,
             (false, false) => 0,
         };
-        Problem::new(Kind::AppDown, id, format!("{id} has no primary that accepts writes")).hold_s(hold_s)
+        outage(input, app, "has no primary that accepts writes").hold_s(hold_s)
     } else if in_sync.len() + 1 + n_excused < wanted {
         let (kind, risk) = match in_sync.len() {
             0 => (Kind::NoSynchronousStandby, ", so it could not fail over"),

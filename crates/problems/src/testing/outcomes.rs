@@ -20,6 +20,11 @@ pub(super) const RECIPES: &[Recipe] = &[
         cluster.add_probed_database();
         cluster.refuse_connections();
     }),
+    (Kind::AppUnchecked, |cluster| {
+        cluster.add_probed_database();
+        cluster.gateway_outcomes(1);
+        cluster.lose(&cluster.instance("/shop/db").1);
+    }),
     (Kind::StoreUnreadable, |cluster| {
         let error = Some(format!("snapshot store {STORE} did not respond within 20 s"));
         for node in ["n1", "n2"].map(NodeId::new) {

@@ -1,14 +1,14 @@
 //! Reports the gateways' ports that other gateways cannot use.
 
 use super::{Input, NAMED_MAX, some_of, with_dependencies};
+use crate::checks::GATEWAY_SILENT_MS;
 use crate::{Findings, Fix, Kind, Problem, Subject};
 use cluster::State;
 use model::outcomes::{PortFailure, Report};
 use model::{Node, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A gateway that has missed three reports and fails its peers' probes is down, although its connection is still open.
-const SILENT_MS: u64 = 6_000;
+/// The hold for a silent gateway that fails its peers' probes.
 const SILENT_HOLD_S: u64 = 10;
 
 /// Returns the nodes whose gateways run, but cannot be reached by all others.
@@ -18,7 +18,8 @@ pub(super) fn check<'a>(input @ Input { state, seen, .. }: Input<'a>, found: &mu
         let PortFailure { node: id, port, is_public, reason } = failure;
         let Some(target) = state.node(id).filter(|node| is_expected(input, node)) else { continue };
         let (address, sources) = (&target.description.address, some_of(sources.iter()));
-        if seen.outcomes.gateways.get(&target.description.agent).is_some_and(|report| report.age_ms > SILENT_MS) {
+        if seen.outcomes.gateways.get(&target.description.agent).is_some_and(|report| report.age_ms > GATEWAY_SILENT_MS)
+        {
             let message = format!("the gateway on {id} responds neither to the leader nor to other gateways");
             let problem = Problem::new(Kind::GatewayDown, id, message).hold_s(SILENT_HOLD_S).caused_by_loss_of(id);
             found.add(problem.fix(Fix::manual(format!("run `systemctl restart ekiden-gateway` on {id}"))));

@@ -103,3 +103,14 @@ fn requests_that_fail_while_a_database_is_deployed_are_no_problem() {
     cluster.gateway_outcomes(1).requests[0].quiet_ms = 0;
     assert!(is_listed_after_30_s(&mut cluster), "they still fail");
 }
+
+#[test]
+fn an_app_on_a_lost_node_is_down_only_once_its_gateway_is_silent_too() {
+    let mut cluster = scenario(Kind::AppUnchecked);
+    for (age_ms, listed, absent) in [(0, "app-unchecked", "app-down"), (8_000, "app-down", "app-unchecked")] {
+        cluster.seen.outcomes.gateways.values_mut().for_each(|report| report.age_ms = age_ms);
+        let list = cluster.list();
+        let [lost] = &codes(&list)[..] else { panic!("{list:?}") };
+        assert!(lost[0] == "node-lost" && lost.contains(&listed) && !lost.contains(&absent), "{lost:?}");
+    }
+}
