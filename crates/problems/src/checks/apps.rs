@@ -11,8 +11,8 @@ use wire::v3::{AppSummary, DroppedSettings};
 const RESTARTS_MIN: u32 = 3;
 const RECENT_MS: u64 = 15 * 60 * 1000;
 
-/// The hold while new instances may only be slow.
-const UNCERTAIN_HOLD_S: u64 = 15;
+/// The hold while new instances may only be slow, as on an overloaded node. An outage meanwhile has its own hold.
+const UNCERTAIN_HOLD_S: u64 = 120;
 
 pub(super) fn check(input: Input<'_>, found: &mut Findings) {
     let Input { state, now, .. } = input;

@@ -98,3 +98,13 @@ fn a_planned_restart_that_does_not_end_becomes_a_problem() {
     cluster.wait_s(60);
     assert_eq!(causes(cluster.track(&mut tracker).whole()), ["app-down:/shop/db"]);
 }
+
+#[test]
+fn a_new_instance_may_fail_its_checks_for_two_minutes_while_the_old_ones_serve() {
+    let (mut cluster, mut tracker) = (crate::testing::scenario(crate::Kind::AppUpdateFailing), Tracker::default());
+    for _ in 0..2 {
+        assert!(causes(cluster.track(&mut tracker).whole()).is_empty());
+        cluster.wait_s(60);
+    }
+    assert_eq!(causes(cluster.track(&mut tracker).whole()), ["app-update-failing:/shop/web"]);
+}
