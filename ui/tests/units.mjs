@@ -595,6 +595,8 @@ test("a project that was not checked is not healthy", () => {
   assert.equal(healthOf(new it.ProblemIndex(undefined, "loading")), "mute: Checking");
   assert.equal(healthOf(indexOf({}, "failed")), "wait: Not checked");
   for (const subject of [{ kind: "app", id: "/shop/web" }, { kind: "cluster", id: "/" }]) assert.equal(healthOf(indexOf({ notChecked: [{ subject }] })), "wait: Not checked");
+  const onNode = (app) => healthOf(indexOf({ notChecked: [{ subject: { kind: "node", id: "n1" }, apps: [app] }] }));
+  assert.deepEqual(["/shop/web", "/blog/web"].map(onNode), ["wait: Not checked", "ok: Healthy"]);
   assert.equal(healthOf(indexOf({ pending: [problemOf("app", "/shop/web", "warning")] })), "info: Checking");
 });
 

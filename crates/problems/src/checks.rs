@@ -72,6 +72,6 @@ fn with_reason(what: &str, reason: Option<&str>) -> String {
 }
 
 /// Returns the distinct IDs of these apps, in order.
-fn names<'a>(apps: impl Iterator<Item = &'a model::AppId>) -> Vec<String> {
+pub(crate) fn names<'a>(apps: impl Iterator<Item = &'a model::AppId>) -> Vec<String> {
     apps.collect::<std::collections::BTreeSet<_>>().into_iter().map(ToString::to_string).collect()
 }

@@ -52,6 +52,10 @@ impl List {
                 ..problem.clone()
             })
         };
+        let not_checked = self.whole.not_checked.iter().filter_map(|entry| {
+            let apps: Vec<String> = entry.apps.iter().filter(|app| covers(app)).cloned().collect();
+            (covers(&entry.subject.id) || !apps.is_empty()).then(|| v3::NotChecked { apps, ..entry.clone() })
+        });
         let mut problems = Vec::new();
         for cause in &self.whole.problems {
             let effects = cause.effects.iter().filter_map(visible);
@@ -68,7 +72,7 @@ impl List {
         ProblemList {
             problems,
             pending: self.whole.pending.iter().filter_map(visible).collect(),
-            not_checked: self.whole.not_checked.iter().filter(|entry| covers(&entry.subject.id)).cloned().collect(),
+            not_checked: not_checked.collect(),
             passed: BTreeMap::new(),
             mutes: self.whole.mutes.iter().filter(|mute| covers(&mute.subject)).cloned().collect(),
             checked_at: self.whole.checked_at.clone(),

@@ -1,5 +1,6 @@
 //! Turns successive findings into the list: applies holds and mutes, and folds effects under their causes.
 
+use crate::checks::names;
 use crate::findings::Findings;
 use crate::list::{List, render_mute};
 use crate::problem::{Key, Subject};
@@ -81,7 +82,7 @@ impl Tracker {
         let mut whole = v3::ProblemList {
             problems,
             pending,
-            not_checked: self.not_checked(found, now),
+            not_checked: self.not_checked(state, found, now),
             passed: BTreeMap::new(),
             mutes: mutes.into_values().collect(),
             checked_at: clock.to_string(),
@@ -105,7 +106,7 @@ impl Tracker {
         due
     }
 
-    fn not_checked(&mut self, found: &Findings, now: ClusterTime) -> Vec<v3::NotChecked> {
+    fn not_checked(&mut self, state: &State, found: &Findings, now: ClusterTime) -> Vec<v3::NotChecked> {
         self.unknown_since.retain(|key, _| found.unknown.contains_key(key));
         let mut grouped: BTreeMap<(&str, &Subject, &String), Vec<String>> = BTreeMap::new();
         for (key @ (kind, subject), reason) in &found.unknown {
@@ -124,10 +125,22 @@ impl Tracker {
             check: check.to_owned(),
             codes,
             subject: subject.render(),
+            apps: unchecked_apps(state, check, subject),
             reason: reason.clone(),
         });
         entries.collect()
     }
+}
+
+/// Returns the apps that depend on a node's check: all on it for its gateway, and otherwise those with data there.
+fn unchecked_apps(state: &State, check: &str, subject: &Subject) -> Vec<String> {
+    let Subject::Node(id) = subject else { return Vec::new() };
+    let Some(node) = state.node(id) else { return Vec::new() };
+    if check == "routes" {
+        return names(state.instances_on(node).map(|instance| &instance.app));
+    }
+    let volumes = node.reservations.iter().filter_map(|id| state.reservation(*id));
+    names(volumes.filter(|volume| volume.is_active()).map(|volume| &volume.app))
 }
 
 /// Returns the deepest due problem among `key` and its causes, preferring earlier causes.

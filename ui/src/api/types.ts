@@ -4546,6 +4546,8 @@ export interface NotChecked {
   codes: string[];
   /** The object that was not checked. */
   subject: ProblemSubject;
+  /** For a node, the apps on it whose problems the check would find. */
+  apps?: string[];
   /** The reason. */
   reason: string;
 }

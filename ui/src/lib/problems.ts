@@ -80,7 +80,7 @@ export const subjectName = ({ kind, id }: ProblemSubject): string =>
 /** An entry belongs to its subject, to the apps that it concerns, and to the group of an app or a secret. */
 function keysOf(entry: Entry): string[] {
   const { kind, id } = entry.item.subject;
-  const apps = entry.type === "unchecked" ? [] : entry.item.apps;
+  const apps = entry.item.apps ?? [];
   return [`${kind} ${id}`, ...apps.map((app) => `app ${app}`), ...(kind === "app" || kind === "secret" ? [`group ${parentOf(id)}`] : [])];
 }
 

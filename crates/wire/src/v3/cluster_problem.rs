@@ -118,6 +118,9 @@ pub struct NotChecked {
     pub codes: Vec<String>,
     /// The object that was not checked.
     pub subject: ProblemSubject,
+    /// For a node, the apps on it whose problems the check would find.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub apps: Vec<String>,
     /// The reason.
     pub reason: String,
 }

@@ -11,6 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The hold for a silent gateway that fails its peers' probes.
 const SILENT_HOLD_S: u64 = 10;
 
+/// More unchecked gateways are one entry, because that of a node takes a visit to each of its instances.
+const UNCHECKED_MAX: usize = 32;
+
 /// Returns the nodes whose gateways run, but cannot be reached by all others.
 pub(super) fn check<'a>(input @ Input { state, seen, .. }: Input<'a>, found: &mut Findings) -> BTreeSet<&'a NodeId> {
     let mut unreachable = BTreeSet::new();
@@ -82,15 +85,11 @@ fn explain_callers(state: &State, unreachable: &BTreeSet<&NodeId>, found: &mut F
 type Failures<'a> = BTreeMap<(bool, &'a NodeId, u16), (&'a PortFailure, Vec<&'a NodeId>)>;
 
 fn failures<'a>(input @ Input { state, seen, .. }: Input<'a>, found: &mut Findings) -> Failures<'a> {
-    let mut failures = Failures::new();
+    let (mut failures, mut unreported) = (Failures::new(), Vec::new());
     for node in state.nodes().filter(|node| is_expected(input, node)) {
         let id = node.id();
         let Some(outcomes) = seen.outcomes.gateways.get(&node.description.agent).and_then(Report::current) else {
-            let reason = format!(
-                "the gateway on {id} has not reported whether it reaches the others and whether its requests succeed; \
-                 those of earlier releases cannot"
-            );
-            found.not_checked(&[Kind::GatewaysUnreachable, Kind::RequestsFailing], id, reason);
+            unreported.push(id);
             continue;
         };
         for failure in &outcomes.ports {
@@ -98,7 +97,25 @@ fn failures<'a>(input @ Input { state, seen, .. }: Input<'a>, found: &mut Findin
             failures.entry(key).or_insert_with(|| (failure, Vec::new())).1.push(id);
         }
     }
+    note_unchecked(&unreported, found);
     failures
+}
+
+fn note_unchecked(nodes: &[&NodeId], found: &mut Findings) {
+    const KINDS: [Kind; 2] = [Kind::GatewaysUnreachable, Kind::RequestsFailing];
+    let reason = |place: &str| {
+        format!(
+            "the gateway on {place} has not reported whether it reaches the others and whether its requests succeed; \
+             those of earlier releases cannot"
+        )
+    };
+    if nodes.len() > UNCHECKED_MAX {
+        found.not_checked(&KINDS, Subject::Cluster, reason(&format!("each of {} nodes", nodes.len())));
+        return;
+    }
+    for node in nodes {
+        found.not_checked(&KINDS, *node, reason(node.as_str()));
+    }
 }
 
 /// Returns whether a node's gateway should respond. A lost node and a disconnected gateway have problems of their own,

@@ -114,3 +114,28 @@ fn an_app_on_a_lost_node_is_down_only_once_its_gateway_is_silent_too() {
         assert!(lost[0] == "node-lost" && lost.contains(&listed) && !lost.contains(&absent), "{lost:?}");
     }
 }
+
+#[test]
+fn an_unchecked_node_names_its_apps_within_the_callers_scope() {
+    let mut cluster = Scenario::with_nodes(1);
+    cluster.run(Scenario::resident("/shop/db"), &[]);
+    cluster.run(Scenario::spec("/blog/web", 1), &[]);
+    cluster.gateway_outcomes(1);
+    cluster.seen.outcomes = model::outcomes::Outcomes::default();
+    let unchecked = |scope: &str| -> Vec<String> {
+        let list = cluster.list().within(&model::PathId::parse(scope).unwrap());
+        list.not_checked.iter().map(|entry| format!("{} {}", entry.check, entry.apps.join(" "))).collect()
+    };
+    assert_eq!(unchecked("/"), ["routes /blog/web /shop/db", "store /shop/db", "volumes /shop/db"]);
+    assert_eq!(unchecked("/blog"), ["routes /blog/web"]);
+    assert!(unchecked("/other").is_empty());
+}
+
+#[test]
+fn many_unchecked_gateways_are_one_entry() {
+    let mut cluster = Scenario::with_nodes(40);
+    cluster.gateway_outcomes(1);
+    cluster.seen.outcomes.gateways.clear();
+    let list = cluster.list();
+    assert_eq!(list.whole().not_checked.iter().map(|entry| &entry.subject.id).collect::<Vec<_>>(), ["/"]);
+}

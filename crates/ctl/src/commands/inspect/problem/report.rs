@@ -91,7 +91,9 @@ pub(crate) fn lines_about(list: &ProblemList, id: &str) -> Vec<String> {
             }
         }
     }
-    let unknown = list.not_checked.iter().filter(|entry| entry.subject.id == id || entry.subject.id.is_empty());
+    let unknown = list.not_checked.iter().filter(|entry| {
+        entry.subject.id == id || entry.subject.id.is_empty() || entry.apps.iter().any(|app| app == id)
+    });
     lines.extend(unknown.map(|entry| format!("not checked: {}", entry.reason)));
     lines
 }
