@@ -55,10 +55,13 @@ pub enum DiskFault {
     Other,
 }
 
-/// A running instance of a backing service that did not accept a new connection.
+/// A running instance of a backing service that did not accept a new connection or a write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DatabaseFailure {
     pub instance: InstanceId,
+    /// It accepts connections, but no writes.
+    #[serde(default)]
+    pub is_read_only: bool,
     /// It may quote the server.
     pub reason: String,
 }

@@ -154,6 +154,8 @@ kinds! {
     SecretOutdated("secret-outdated", Notice, "apps", "secret-outdated", status: "running");
     /// A database accepts no new connections.
     DatabaseRefusing("database-refusing", Critical, "apps", "database-refusing", hold_s: 10);
+    /// A database accepts no writes.
+    DatabaseReadOnly("database-read-only", Critical, "apps", "database-read-only", hold_s: 10);
     /// A database could not fail over.
     NoSynchronousStandby("no-synchronous-standby", Warning, "apps", "EkidenReplicaOutOfSync", status: "degraded");
     /// A database replica is down or behind.

@@ -1,7 +1,9 @@
-//! Checks that the node's backing services accept a new connection, at the address that the gateway uses.
+//! Checks that the node's backing services accept a new connection, at the address that the gateway uses, and a write.
 //!
-//! The probe stops at the request for a password, so it needs none. MySQL and MariaDB block a host that abandons 100
-//! handshakes, so they are left to their health checks, which log in.
+//! The connection stops at the request for a password, so it needs none. MySQL and MariaDB block a host that abandons
+//! 100 handshakes, so they get only the [`session`] probe.
+
+mod session;
 
 use super::Results;
 use crate::docker::Docker;
@@ -9,6 +11,7 @@ use futures::future::join_all;
 use model::gateway::{InstanceState, LocalInstance};
 use model::outcomes::DatabaseFailure;
 use model::{AppSpec, InstanceId};
+use session::Verdict;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
@@ -19,6 +22,8 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 const INTERVAL: Duration = Duration::from_secs(4);
+/// A session costs as much as a health check, so it has the same interval.
+const SESSION_INTERVAL: Duration = Duration::from_secs(10);
 const DEADLINE: Duration = Duration::from_secs(5);
 const RESPONSE_BYTES_MAX: u64 = 1024;
 
@@ -31,6 +36,7 @@ pub(crate) type Databases = BTreeMap<InstanceId, (Protocol, SocketAddr)>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Protocol {
     Postgres,
+    Mysql,
     Redis,
     Memcached,
 }
@@ -56,6 +62,7 @@ pub(crate) fn select<'a>(
     let databases = running.filter_map(|(id, spec)| {
         let protocol = match spec.backing_service()?.split(':').next()? {
             "postgres" => Protocol::Postgres,
+            "mysql" | "mariadb" => Protocol::Mysql,
             "redis" | "valkey" => Protocol::Redis,
             "memcached" => Protocol::Memcached,
             _ => return None,
@@ -67,28 +74,75 @@ pub(crate) fn select<'a>(
     databases.collect()
 }
 
-/// Probes until dropped.
+/// Probes until dropped. Sessions depend on Docker, so they must not delay the connections.
 pub(crate) async fn probe_forever(databases: watch::Receiver<Databases>, docker: Docker, results: Results) {
+    let verdicts = watch::Sender::default();
+    tokio::join!(
+        probe_sessions(&databases, &docker, &verdicts),
+        probe_connections(&databases, &docker, &verdicts, &results)
+    );
+}
+
+async fn probe_sessions(
+    databases: &watch::Receiver<Databases>,
+    docker: &Docker,
+    verdicts: &watch::Sender<Vec<Verdict>>,
+) {
+    loop {
+        let targets = databases.borrow().clone();
+        let probes = targets.into_iter().map(|(instance, (protocol, _))| async move {
+            match protocol {
+                Protocol::Postgres => session::probe(docker, instance, "postgres").await,
+                Protocol::Mysql => session::probe(docker, instance, "mysql").await,
+                Protocol::Redis => session::probe(docker, instance, "redis").await,
+                Protocol::Memcached => Verdict::Passed,
+            }
+        });
+        let latest = join_all(probes).await;
+        // A single failure must end before the leader's hold does.
+        let has_failed = latest.iter().any(|verdict| matches!(verdict, Verdict::Failed(_)));
+        verdicts.send_replace(latest);
+        sleep(if has_failed { INTERVAL } else { SESSION_INTERVAL }).await;
+    }
+}
+
+async fn probe_connections(
+    databases: &watch::Receiver<Databases>,
+    docker: &Docker,
+    verdicts: &watch::Sender<Vec<Verdict>>,
+    results: &Results,
+) {
     loop {
         let (began, targets) = (Instant::now(), databases.borrow().clone());
         let probes = targets.into_iter().map(|(instance, (protocol, address))| async move {
             let result = timeout(DEADLINE, connect(protocol, address)).await.unwrap_or(Err(Refusal::TimedOut));
-            Some(DatabaseFailure { instance, reason: result.err()?.to_string() })
+            Some(DatabaseFailure { instance, is_read_only: false, reason: result.err()?.to_string() })
         });
         let mut failures: Vec<_> = join_all(probes).await.into_iter().flatten().collect();
         failures.retain(|failure| !docker.was_paused_since(failure.instance, began));
-        results.send_modify(|outcomes| outcomes.databases = Some(failures));
+        results.send_modify(|outcomes| outcomes.databases = combine(failures, &verdicts.borrow()));
         sleep(INTERVAL).await;
     }
 }
 
+/// Adds the sessions' failures. Returns `None` instead of reporting an unchecked database as working.
+fn combine(mut failures: Vec<DatabaseFailure>, verdicts: &[Verdict]) -> Option<Vec<DatabaseFailure>> {
+    for verdict in verdicts {
+        if let Verdict::Failed(failure) = verdict {
+            failures.push(failure.clone());
+        }
+    }
+    (!failures.is_empty() || !verdicts.contains(&Verdict::Unknown)).then_some(failures)
+}
+
 async fn connect(protocol: Protocol, address: SocketAddr) -> Result<(), Refusal> {
-    let mut stream = TcpStream::connect(address).await?;
     let request: &[u8] = match protocol {
         Protocol::Postgres => POSTGRES_STARTUP,
+        Protocol::Mysql => return Ok(()),
         Protocol::Redis => b"PING\r\n",
         Protocol::Memcached => b"version\r\n",
     };
+    let mut stream = TcpStream::connect(address).await?;
     stream.write_all(request).await?;
     let (mut reader, mut response) = (BufReader::new(stream.take(RESPONSE_BYTES_MAX)), Vec::new());
     let first = *reader.fill_buf().await?.first().ok_or(Refusal::Closed)?;
@@ -98,7 +152,7 @@ async fn connect(protocol: Protocol, address: SocketAddr) -> Result<(), Refusal>
             let _ = reader.read_to_end(&mut response).await;
             postgres_error(&response)
         }
-        Protocol::Postgres => None,
+        Protocol::Postgres | Protocol::Mysql => None,
         Protocol::Redis | Protocol::Memcached => {
             reader.read_until(b'\n', &mut response).await?;
             let line = String::from_utf8_lossy(&response);
@@ -126,6 +180,23 @@ fn postgres_error(response: &[u8]) -> Option<String> {
 mod tests {
     use super::*;
     use tokio::net::TcpListener;
+
+    #[test]
+    fn a_session_without_a_result_is_neither_a_failure_nor_a_pass() {
+        use agent_core::ProbeOutcome::{Failure, Ignored, Success};
+        let instance = "000074000000".parse::<InstanceId>().unwrap();
+        let failure = |is_read_only| Some(vec![DatabaseFailure { instance, is_read_only, reason: "why".to_owned() }]);
+        let exit = |output: &str| Failure(format!("the command exited with code 1: {output}"));
+        for (outcomes, expected) in [
+            ([Success, Success], Some(Vec::new())),
+            ([Success, Ignored], None),
+            ([Success, Failure("the command timed out after 15000 ms".to_owned())], None),
+            ([Success, exit("refusing: why")], failure(false)),
+            ([Ignored, exit("read-only: why")], failure(true)),
+        ] {
+            assert_eq!(combine(Vec::new(), &outcomes.map(|outcome| session::judge(instance, &outcome))), expected);
+        }
+    }
 
     #[tokio::test]
     async fn a_request_for_a_password_counts_as_accepted() {

@@ -21,12 +21,13 @@ pub(super) const GROWTH_HOLD_S: u64 = 600;
 const INCIDENT_MS: u64 = 60_000;
 
 /// The problems of one app that explain those of the apps that depend on it.
-const OUTAGES: [Kind; 6] = [
+const OUTAGES: [Kind; 7] = [
     Kind::DataMissing,
     Kind::DataUnreachable,
     Kind::PrimaryMissing,
     Kind::VolumeUnwritable,
     Kind::DatabaseRefusing,
+    Kind::DatabaseReadOnly,
     Kind::AppDown,
 ];
 

@@ -20,6 +20,11 @@ pub(super) const RECIPES: &[Recipe] = &[
         cluster.add_probed_database();
         cluster.refuse_connections();
     }),
+    (Kind::DatabaseReadOnly, |cluster| {
+        cluster.add_probed_database();
+        let ((instance, node), reason) = (cluster.instance("/shop/db"), "transaction_read_only is on".to_owned());
+        cluster.agent_outcomes(&node).databases = Some(vec![DatabaseFailure { instance, is_read_only: true, reason }]);
+    }),
     (Kind::AppUnchecked, |cluster| {
         cluster.add_probed_database();
         cluster.gateway_outcomes(1);
@@ -64,7 +69,7 @@ impl Scenario {
 
     pub(crate) fn refuse_connections(&mut self) {
         let ((instance, node), reason) = (self.instance("/shop/db"), "sorry, too many clients already".to_owned());
-        self.agent_outcomes(&node).databases = Some(vec![DatabaseFailure { instance, reason }]);
+        self.agent_outcomes(&node).databases = Some(vec![DatabaseFailure { instance, is_read_only: false, reason }]);
     }
 
     /// Lets the gateway with the agent ID `source` report a port of `target`.

@@ -8,9 +8,10 @@ use model::{App, AppId, ClusterTime, InstanceId, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The problems of an app that fail its own requests, and those of the apps that depend on it.
-const APP_CAUSES: [Kind; 7] = [
+const APP_CAUSES: [Kind; 8] = [
     Kind::VolumeUnwritable,
     Kind::DatabaseRefusing,
+    Kind::DatabaseReadOnly,
     Kind::DataMissing,
     Kind::DataUnreachable,
     Kind::PrimaryMissing,

@@ -1,4 +1,4 @@
-//! Reports volumes that accept no writes, databases that accept no connections, and a store that cannot be read.
+//! Reports volumes and databases that accept no writes or connections, and a store that cannot be read.
 
 use super::{Input, PLANNED_HOLD_S, is_interrupted_by_plan, some_of};
 use crate::{Action, Findings, Fix, Kind, Problem, Subject};
@@ -53,7 +53,8 @@ fn note_unchecked(state: &State, node: &Node, outcomes: &AgentOutcomes, found: &
     let lacks_databases = outcomes.databases.is_none() && apps_with_volumes(state, node).any(is_service);
     for (kind, is_missing, subject) in [
         (Kind::VolumeDiskUnwritable, outcomes.disks.is_none(), "its volumes accept writes"),
-        (Kind::DatabaseRefusing, lacks_databases, "its databases accept connections"),
+        (Kind::DatabaseRefusing, lacks_databases, "its databases accept connections and writes"),
+        (Kind::DatabaseReadOnly, lacks_databases, "its databases accept connections and writes"),
         (Kind::StoreUnreadable, outcomes.store.is_none(), "it can read the snapshot store"),
     ] {
         if is_missing && !node.reservations.is_empty() {
@@ -97,7 +98,10 @@ fn disk(state: &State, node: &Node, DiskFailure { path, reservation, fault }: &D
     }
     found.attribute(Kind::VolumeDiskUnwritable, id, |problem| match (&problem.subject, problem.kind) {
         (Subject::Node(other), Kind::VolumeDiskNearlyFull | Kind::NodeDegraded) => other == id,
-        (Subject::App(app), Kind::AppCrashLooping | Kind::AppWaiting | Kind::DatabaseRefusing) => apps.contains(app),
+        (
+            Subject::App(app),
+            Kind::AppCrashLooping | Kind::AppWaiting | Kind::DatabaseRefusing | Kind::DatabaseReadOnly,
+        ) => apps.contains(app),
         (Subject::App(app), kind) => apps.contains(app) && APP_SYMPTOMS.contains(&kind),
         _ => false,
     });
@@ -112,15 +116,25 @@ fn database(state: &State, node: &NodeId, failure: &DatabaseFailure, found: &mut
         return;
     }
     let id = &app.id;
-    let message = format!("{id} accepts no new connections on {node}: {}", failure.reason);
-    let problem = Problem::new(Kind::DatabaseRefusing, id, message)
-        .fix(Fix::inspect(format!("ekiden logs {id}")))
-        .fix(Fix::manual("if it has too many clients, reduce the connection pools of its apps"))
-        .fix(Fix::run("to end all its sessions, run", Action::RestartApp(id.clone())))
-        .caused_by(Kind::DockerUnavailable, node);
+    let logs = Fix::inspect(format!("ekiden logs {id}"));
+    let problem = if failure.is_read_only {
+        Problem::new(Kind::DatabaseReadOnly, id, format!("{id} accepts no writes on {node}: {}", failure.reason))
+            .fix(Fix::runbook(Kind::DatabaseReadOnly))
+            .fix(logs)
+            .caused_by(Kind::DatabaseRefusing, id)
+    } else {
+        let subject = Subject::from(id);
+        found.attribute(Kind::DatabaseRefusing, id, |other| {
+            other.subject == subject && APP_SYMPTOMS.contains(&other.kind)
+        });
+        let message = format!("{id} accepts no new connections on {node}: {}", failure.reason);
+        Problem::new(Kind::DatabaseRefusing, id, message)
+            .fix(logs)
+            .fix(Fix::manual("if it has too many clients, reduce the connection pools of its apps"))
+            .fix(Fix::run("to end all its sessions, run", Action::RestartApp(id.clone())))
+            .caused_by(Kind::DockerUnavailable, node)
+    };
     found.add(if is_interrupted_by_plan(state, app) { problem.hold_s(PLANNED_HOLD_S) } else { problem });
-    let subject = Subject::from(id);
-    found.attribute(Kind::DatabaseRefusing, id, |other| other.subject == subject && APP_SYMPTOMS.contains(&other.kind));
 }
 
 /// Nodes notice the failure of one store at different times, so its subject is the cluster.

@@ -139,3 +139,10 @@ fn many_unchecked_gateways_are_one_entry() {
     let list = cluster.list();
     assert_eq!(list.whole().not_checked.iter().map(|entry| &entry.subject.id).collect::<Vec<_>>(), ["/"]);
 }
+
+#[test]
+fn a_read_only_database_explains_the_errors_of_its_apps() {
+    let mut cluster = scenario(Kind::DatabaseReadOnly);
+    cluster.fail_requests(None, RequestFault::ErrorStatus);
+    assert_eq!(codes(&cluster.list()), [["database-read-only", "requests-failing"]]);
+}
