@@ -188,7 +188,8 @@ impl Proxy {
     /// Probes the ports of a few gateways, and returns those that fail. `None` until this node has its credentials.
     pub async fn probe_gateways(&self, reachability: &mut Reachability) -> Option<Vec<PortFailure>> {
         let (own, nodes) = self.builder().nodes_to_probe(reachability)?;
-        Some(reachability.probe(&own, &nodes).await)
+        let route_ports = self.builder().route_ports_to_probe();
+        Some(reachability.probe(&own, &nodes, &route_ports).await)
     }
 
     /// Returns the logouts that the leader must still pass on to the other edges.

@@ -86,7 +86,7 @@ pub struct GatewayOutcomes {
 pub struct PortFailure {
     pub node: NodeId,
     pub port: u16,
-    /// It is an edge's HTTP or HTTPS port, and not the port for other gateways.
+    /// It is an edge's port for HTTP, HTTPS or a TCP route, and not the port for other gateways.
     pub is_public: bool,
     pub reason: String,
 }

@@ -222,6 +222,11 @@ impl ViewBuilder {
         Some((own.clone(), chosen.into_iter().filter_map(|name| self.nodes.get(name).cloned()).collect()))
     }
 
+    /// Returns the ports of TCP routes, except those of apps that a stray connection would wake or keep awake.
+    pub(crate) fn route_ports_to_probe(&self) -> BTreeSet<u16> {
+        self.view.ports.iter().filter(|(_, target)| target.app.sleep.is_none()).map(|(port, _)| *port).collect()
+    }
+
     /// Returns the instances on this node, each with its load.
     pub(crate) fn local_loads(&self) -> impl Iterator<Item = (&LocalInstance, &Load)> {
         self.local.values().flatten().filter_map(|local| Some((local, &*self.loads.get(&local.instance)?.0)))

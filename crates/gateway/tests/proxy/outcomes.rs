@@ -5,6 +5,7 @@ use crate::client::{Client, request};
 use crate::cluster::{Cluster, EDGE, FAR};
 use crate::eventually;
 use gateway::proxy::Reachability;
+use model::gateway::{AppProtocol, Route, TcpRoute};
 use model::outcomes::RequestFault;
 use std::net::TcpListener;
 use std::time::Duration;
@@ -41,6 +42,23 @@ async fn a_public_port_is_reported_only_if_it_was_open_before() {
     assert_eq!(failing_ports(&cluster, FAR, &mut reachability).await, []);
     drop(listener);
     assert_eq!(failing_ports(&cluster, FAR, &mut reachability).await, [(port, true)]);
+}
+
+#[tokio::test]
+async fn the_port_of_a_tcp_route_is_probed_without_a_connection() {
+    let (mut cluster, mut reachability) = (Cluster::start(), Reachability::default());
+    let socket = TcpListener::bind("127.0.0.1:0").unwrap();
+    socket.set_nonblocking(true).unwrap();
+    let listen = socket.local_addr().unwrap().port();
+    cluster.entry(EDGE).public_ports = vec![cluster.http.port()];
+    cluster.define("a", AppProtocol::Tcp, vec![Route::Tcp(TcpRoute { listen, port: 0, http: false, options: None })]);
+    for _ in 0..5 {
+        assert_eq!(failing_ports(&cluster, FAR, &mut reachability).await, []);
+    }
+    // A probe that stalls does complete its handshake.
+    assert!(socket.incoming().map_while(Result::ok).count() < 5);
+    drop(socket);
+    assert_eq!(failing_ports(&cluster, FAR, &mut reachability).await, [(listen, true)]);
 }
 
 #[tokio::test]
