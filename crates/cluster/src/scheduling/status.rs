@@ -9,6 +9,7 @@ use crate::scheduling::{diagnosis, pull_first, rollout};
 use crate::state::replicas::is_up;
 use crate::state::{State, Tally};
 use model::{App, ClusterTime, Failure, Instance, StartFailureCause, Streak, TerminationKind, Timestamp};
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 #[cfg(test)]
@@ -214,6 +215,8 @@ struct Facts<'a> {
     failing: Option<Streak>,
     /// When the launch backoff ends.
     delayed_until: Option<ClusterTime>,
+    /// Both the status and its reason need these, and counting them visits every node.
+    rejections: OnceCell<Option<BTreeMap<Reason, u32>>>,
 }
 
 impl<'a> Facts<'a> {
@@ -229,6 +232,7 @@ impl<'a> Facts<'a> {
             n_lost: new.lost + old.lost,
             failing: app.status_history.failing(now).filter(|_| wanted > 0),
             delayed_until: is_delayed.then_some(app.backoff.until),
+            rejections: OnceCell::new(),
         }
     }
 
@@ -252,7 +256,11 @@ impl<'a> Facts<'a> {
     }
 
     /// Counts the nodes' reasons for rejecting a due launch. Returns `None` if no launch is due or a node fits.
-    fn declined(&self) -> Option<BTreeMap<Reason, u32>> {
+    fn declined(&self) -> Option<&BTreeMap<Reason, u32>> {
+        self.rejections.get_or_init(|| self.count_rejections()).as_ref()
+    }
+
+    fn count_rejections(&self) -> Option<BTreeMap<Reason, u32>> {
         let Self { state, app, now, .. } = *self;
         if state.deployment_waits_on(app) {
             return None;
@@ -307,7 +315,7 @@ impl<'a> Facts<'a> {
                 app.last_failure.as_deref().map(cause).unwrap_or_default()
             }
             StatusKind::Waiting if let Some(awaited) = self.awaited() => awaited.to_owned(),
-            StatusKind::Waiting => self.declined().map(|it| top_rejection_reason(&it).to_owned()).unwrap_or_default(),
+            StatusKind::Waiting => self.declined().map(top_rejection_reason).unwrap_or_default().to_owned(),
             StatusKind::Deploying if app.is_paused() => "paused".to_owned(),
             StatusKind::Deploying if let Some(canary) = self.state.running_canary(app) => {
                 let cause = if canary.lacks_traffic() { ", too little traffic" } else { "" };

@@ -3,14 +3,15 @@
 use super::availability::RESTART_HOLD_S;
 use super::{Input, count};
 use crate::{Action, Findings, Fix, Kind, Problem, Severity};
+use cluster::State;
 use model::gateway::Route;
-use model::{App, AppId, Node};
+use model::{App, AppId, Node, NodeId};
 use std::collections::BTreeMap;
 
 pub(super) fn check(input: Input<'_>, found: &mut Findings) {
     let state = input.state;
     let (mut down_edge, mut unapproved) = (None, None);
-    let mut cut_off: BTreeMap<&AppId, &Node> = BTreeMap::new();
+    let mut down = BTreeMap::new();
     for node in state.nodes().map(|node| &**node) {
         let (id, agent) = (node.id(), node.description.agent);
         let Some(gateway) = state.gateway(agent) else { continue };
@@ -30,10 +31,10 @@ pub(super) fn check(input: Input<'_>, found: &mut Findings) {
             found.add(disconnected(node));
             found.not_checked(&[Kind::GatewayProblem], id, "the gateway is not connected");
             down_edge = down_edge.or((gateway.is_edge() && state.is_approved_edge(agent)).then_some(node));
-            let local = state.instances_on(node).filter(|instance| instance.is_desired() && !node.is_lost());
-            cut_off.extend(local.map(|instance| (&instance.app, node)));
+            down.extend((!node.is_lost()).then_some((id, node)));
         }
     }
+    let cut_off = apps_on(state, &down);
     let (has_edge, mut n_routes) = (state.has_edge(), 0);
     let approval_hint = unapproved.and_then(|_| state.approval_hint());
     for app in state.apps().filter(|app| !app.removing) {
@@ -59,6 +60,24 @@ pub(super) fn check(input: Input<'_>, found: &mut Findings) {
         found
             .summarize("routes", format!("{}, {}", count(n_routes, "route"), count(state.gateways().len(), "gateway")));
     }
+}
+
+/// Returns the apps with an instance on these nodes, each with one such node.
+fn apps_on<'a>(state: &'a State, nodes: &BTreeMap<&NodeId, &'a Node>) -> BTreeMap<&'a AppId, &'a Node> {
+    let mut apps = BTreeMap::new();
+    // With a tenth of all nodes, a search of an app's instances ends after about ten.
+    if nodes.len() * 10 > state.n_nodes() {
+        for app in state.apps() {
+            let mut desired = state.instances_of(app).filter(|instance| instance.is_desired());
+            apps.extend(desired.find_map(|instance| Some((&app.id, *nodes.get(&instance.node)?))));
+        }
+    } else {
+        for &node in nodes.values() {
+            let desired = state.instances_on(node).filter(|instance| instance.is_desired());
+            apps.extend(desired.map(|instance| (&instance.app, node)));
+        }
+    }
+    apps
 }
 
 fn disconnected(node: &Node) -> Problem {

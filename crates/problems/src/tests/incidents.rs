@@ -155,3 +155,19 @@ fn five_servers_tolerate_another_failure() {
     cluster.observe_servers(5, |server| (server.status, server.state) = ("unreachable".to_owned(), None));
     assert_eq!(cluster.list().whole().all().map(|problem| &problem.code).collect::<Vec<_>>(), ["server-unreachable"]);
 }
+
+#[test]
+fn a_gateway_impairs_only_the_apps_on_its_node_in_a_cluster_of_any_size() {
+    for n_nodes in [3, 12] {
+        let mut cluster = Scenario::with_nodes(n_nodes);
+        for (app, node) in [("/near", "n1"), ("/far", "n2")] {
+            let (mut spec, field, value) = (Scenario::spec(app, 1), "hostname".to_owned(), Some(node.to_owned()));
+            spec.policy.constraints.push(model::Constraint { field, operator: model::Operator::Cluster, value });
+            cluster.run(spec, &[]);
+        }
+        cluster.gateway_outcomes(1);
+        cluster.seen.gateways.connected.remove(&1);
+        let keys: Vec<_> = cluster.list().whole().all().map(|problem| problem.key.clone()).collect();
+        assert_eq!(keys, ["gateway-down:n1", "route-impaired:/near"]);
+    }
+}
