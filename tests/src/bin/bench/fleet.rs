@@ -29,7 +29,7 @@ const USAGE_INTERVAL: Duration = Duration::from_mins(5);
 /// Heartbeats that were late during the storm extend a node's timeout for this long.
 const REGULAR_AFTER: Duration = Duration::from_secs(62);
 /// Timeout for each step.
-const STEP_TIMEOUT: Duration = Duration::from_mins(3);
+const STEP_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Runs this section.
 pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> Result<()> {

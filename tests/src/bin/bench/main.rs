@@ -5,7 +5,8 @@
 //! ```
 //!
 //! [`SECTIONS`] lists the sections; the default is all. `--quick` is a smoke test that writes nothing. `BENCH_EKIDEN`
-//! names another `ekiden` binary than the release build, and the module [`gateway`] has more variables.
+//! names another `ekiden` binary than the release build, and `BENCH_PRINT_ONLY` leaves the document unchanged. The
+//! module [`gateway`] has more variables.
 
 mod agents;
 mod api;
@@ -204,7 +205,8 @@ async fn run(wanted: &[String], quick: bool, is_isolated: bool) -> Result<()> {
             _ => api::run(&mut table, &scratch, scale).await?,
         }
         summary.push_str(&table.summary());
-        if !quick && (name != "gateway" || is_gateway_complete) {
+        let is_unpublished = quick || std::env::var_os("BENCH_PRINT_ONLY").is_some();
+        if !is_unpublished && (name != "gateway" || is_gateway_complete) {
             table.write(&document, hardware.as_deref(), &date, &titles)?;
         }
     }

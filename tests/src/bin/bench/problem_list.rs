@@ -1,7 +1,7 @@
 //! Measures the time to serve the list of problems in a large cluster, and what computing it costs the idle leader.
 
 use crate::Scale;
-use crate::api::Lister;
+use crate::api::{Lister, definition};
 use crate::fleet::{PER_NODE, populate};
 use crate::http;
 use crate::idle_gateways::{Gateways, identities};
@@ -22,12 +22,13 @@ Three servers manage simulated agents and gateways, with 50 instances on each no
 The leader reuses its list for a few seconds, but computes a new one for the first request *after a write*.
 The added CPU time is the cost of such a request, once per observed interval between two lists, relative to the rest of the idle leader's time.
 That rest includes receiving the nodes' probe results and running the leader's own probes.
-To cause problems, all gateways disconnect.";
+To cause problems, all gateways disconnect; then 100 apps are added that fit on no node.";
 
 const PATH: &str = "/v3/problems";
 const TARGET_MS: f64 = 50.0;
 const TARGET_PERCENT: f64 = 10.0;
 const N_WRITES: u32 = 20;
+const N_WAITING: usize = 100;
 
 /// Lets the leader finish the other work that a write causes.
 const AFTER_WRITE: Duration = Duration::from_millis(200);
@@ -35,7 +36,7 @@ const AFTER_WRITE: Duration = Duration::from_millis(200);
 /// How often the leader checks whether its list is too old.
 const LEADER_INTERVAL: Duration = Duration::from_secs(1);
 
-const LIST_TIMEOUT: Duration = Duration::from_secs(90);
+const LIST_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Runs this section.
 pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> Result<()> {
@@ -77,7 +78,22 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
     let n_down = |list: &ProblemList| list.all().filter(|problem| problem.code == "gateway-down").count();
     let list = wait_for_list(&members, |list| n_down(list) == n_nodes).await?;
     measure_requests(table, &members, scale, &format!("{} problems", list.all().count())).await?;
+
+    table.progress("adding apps that fit nowhere");
+    add_waiting_apps(&members).await?;
+    measure_requests(table, &members, scale, &format!("also {N_WAITING} waiting apps")).await?;
     agents.check().await
+}
+
+async fn add_waiting_apps(members: &BenchCluster) -> Result<()> {
+    for n in 0..N_WAITING {
+        let mut app = definition(n);
+        (app["id"], app["cpus"]) = (json!(format!("/waiting/app-{n}")), json!(300));
+        let (status, response) = http::send_request(members.leader, "POST", "/v2/apps", &app.to_string()).await?;
+        ensure!(status == 201, "POST /v2/apps: {status}: {response}");
+    }
+    let n_waiting = |list: &ProblemList| list.all().filter(|problem| problem.code == "app-waiting").count();
+    wait_for_list(members, |list| n_waiting(list) == N_WAITING).await.map(drop)
 }
 
 /// Reports the response times. Returns the leader's mean CPU time during a request after a write, and its mean duration.
