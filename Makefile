@@ -93,7 +93,7 @@ replicas: build ## Take a replicated PostgreSQL through its life cycle, and thro
 	EKIDEN_E2E=require DISK_SIZE=4G ROUNDS=$(ROUNDS) SEED=$(SEED) \
 		scripts/with-docker scripts/lab disaster::replicas::life_cycle disaster::replicas::faults
 
-problems: build ## Inject 30 faults, and check that each is named and announced once: make problems FAULTS=disk-full,host-off
+problems: build ## Inject 32 faults, and check that each is named and announced once: make problems FAULTS=disk-full,host-off
 	scripts/setup build lab docker rclone restic rsync psql
 	scripts/with-docker scripts/stack-images
 	EKIDEN_E2E=require DISK_SIZE=8G FAULTS=$(FAULTS) scripts/with-docker scripts/lab disaster::problems::faults

@@ -60,6 +60,11 @@ while True:
     held[0].cursor().execute("ROLLBACK")'
 }
 
+# read_only on|off: makes PostgreSQL reject or accept the writes of all sessions.
+read_only() {
+    engine "$PRIMARY" exec "$(container "$PRIMARY" db)" psql --command "ALTER SYSTEM SET default_transaction_read_only = $1" --command 'SELECT pg_reload_conf()'
+}
+
 # limit_redis: Redis accepts one client, which never leaves.
 limit_redis() {
     engine 2 exec --detach "$(container 2 cache)" sh -c "printf 'CONFIG SET maxclients 1\nBLPOP nothing 0\n' | redis-cli"

@@ -14,13 +14,13 @@ pub(super) struct Fault {
 }
 
 pub(super) enum Repair {
-    /// The work on a host or the network that the problem asks for.
+    /// The work on a host or the network that the problem asks for. Allowed only if it prints no command that repairs.
     Script(&'static str),
     /// The command of the problem's fix with this action.
     PrintedFix(&'static str),
 }
 
-pub(super) const FAULTS: [Fault; 30] = [
+pub(super) const FAULTS: [Fault; 32] = [
     Fault {
         name: "peer-port-blocked",
         inject: "block 4801",
@@ -96,7 +96,7 @@ pub(super) const FAULTS: [Fault; 30] = [
         inject: "pause 2 cache",
         cause: ("database-refusing:/shop/cache", "no response"),
         fails_client: true,
-        repair: Script("unpause 2 cache"),
+        repair: PrintedFix("restart-app"),
     },
     Fault {
         name: "gateway-frozen",
@@ -187,7 +187,7 @@ pub(super) const FAULTS: [Fault; 30] = [
         inject: "misbehave site some-errors 1 2 3",
         cause: ("requests-failing:/shop/site", "5xx"),
         fails_client: true,
-        repair: Script("misbehave site none 1 2 3"),
+        repair: PrintedFix("restart-app"),
     },
     Fault {
         name: "disk-out-of-inodes",
@@ -223,6 +223,20 @@ pub(super) const FAULTS: [Fault; 30] = [
         cause: ("volume-disk-unwritable:machine-3", "is read-only"),
         fails_client: true,
         repair: Script("remount 3 rw"),
+    },
+    Fault {
+        name: "tcp-port-blocked",
+        inject: "block 5001 -d 10.77.0.12",
+        cause: ("edge-port-closed:machine-2", "port 5001"),
+        fails_client: true,
+        repair: Script("machines pass"),
+    },
+    Fault {
+        name: "postgres-read-only",
+        inject: "read_only on",
+        cause: ("database-read-only:/shop/db", "default_transaction_read_only"),
+        fails_client: true,
+        repair: Script("read_only off"),
     },
     Fault {
         name: "bad-deploy",

@@ -1,12 +1,15 @@
 //! Injects each fault in turn. `FAULTS=a,b` selects some by name.
 //!
 //! A fault is repaired as soon as it is announced. `LENGTH` keeps it for that many seconds, which shows its late effects.
+//! Meanwhile, every printed command that only inspects is run, for the cause and its effects.
 
 use super::catalog::{FAULTS, Fault, Repair};
 use super::{POLL_INTERVAL, Setup, Shop, describe, problems};
 use crate::harness::cluster::text;
 use crate::harness::seconds;
 use crate::harness::wait::print_measurement;
+use std::collections::BTreeSet;
+use std::sync::mpsc::{self, Receiver, Sender};
 use std::time::{Duration, Instant};
 use wire::shell::shell_quote;
 use wire::v3::{ClusterProblem, ProblemList};
@@ -17,6 +20,9 @@ const MESSAGE_WITHIN: Duration = seconds(60);
 
 /// The limit for a fault that the client does not notice. The store is probed only once a minute.
 const UNNOTICED_WITHIN: Duration = seconds(150);
+
+/// These fixes say that they are for a host or program that is gone permanently, and every fault here is temporary.
+const REMOVALS: [&str; 3] = ["remove-node", "remove-server", "remove-gateway"];
 
 #[test]
 #[ignore = "needs the lab hosts and disrupts them: make problems"]
@@ -52,13 +58,19 @@ struct Trial<'a> {
 impl Trial<'_> {
     fn run(&mut self) {
         self.script(self.fault.inject);
-        let cause = self.watch();
-        let length = std::env::var("LENGTH").map_or(0, |text| text.parse().expect("LENGTH is a number"));
-        std::thread::sleep(seconds(length).saturating_sub(self.began.elapsed()));
-        self.repair(cause.as_ref());
-        if let Err(seen) = self.shop.await_calm() {
-            self.errors.push(format!("it did not end: {seen}"));
-        }
+        let (shop, (printed, commands)) = (self.shop, mpsc::channel());
+        std::thread::scope(|scope| {
+            let inspector = scope.spawn(move || inspect(shop, &commands));
+            let cause = self.watch(&printed);
+            drop(printed);
+            let length = std::env::var("LENGTH").map_or(0, |text| text.parse().expect("LENGTH is a number"));
+            std::thread::sleep(seconds(length).saturating_sub(self.began.elapsed()));
+            self.repair(cause.as_ref());
+            if let Err(seen) = self.shop.await_calm() {
+                self.errors.push(format!("it did not end: {seen}"));
+            }
+            self.errors.extend(inspector.join().expect("the commands are run"));
+        });
         let events = self.shop.webhook.events("");
         let events: Vec<_> =
             events.iter().filter(|(arrived, _)| *arrived > self.began).map(|(_, event)| event).collect();
@@ -73,7 +85,7 @@ impl Trial<'_> {
     }
 
     /// Waits until the cause is listed and a message has arrived, and returns the cause.
-    fn watch(&mut self) -> Option<ClusterProblem> {
+    fn watch(&mut self, printed: &Sender<String>) -> Option<ClusterProblem> {
         let (key, mut listed, mut keys, mut named_at) = (self.key(), ProblemList::default(), Vec::new(), None);
         let is_cause = |problem: &ClusterProblem| problem.key == key && problem.message.contains(self.fault.cause.1);
         let (failures, message_at) = loop {
@@ -82,6 +94,10 @@ impl Trial<'_> {
             let causes = listed.problems.iter().filter(|cause| cause.needs_attention());
             if std::mem::replace(&mut keys, causes.map(|cause| cause.key.clone()).collect()) != keys {
                 self.log(&format!("listed: {keys:?}"));
+            }
+            let named = listed.problems.iter().filter(|cause| cause.key == key).flat_map(ClusterProblem::with_effects);
+            for fix in named.flat_map(|problem| &problem.fixes).filter(|fix| fix.action == "inspect") {
+                printed.send(fix.command.clone().expect("a command")).expect("the inspector runs");
             }
             named_at = listed.problems.iter().any(is_cause).then(|| named_at.unwrap_or_else(Instant::now));
             let opened = self.shop.webhook.events("problem.opened");
@@ -110,6 +126,9 @@ impl Trial<'_> {
         if self.fault.fails_client && failures.is_empty() {
             self.errors.push("the client did not fail".to_owned());
         }
+        if failures.is_empty() && listed.all().any(|problem| problem.code == "app-down") {
+            self.errors.push("an app is listed as down, although the client did not fail".to_owned());
+        }
         cause
     }
 
@@ -120,7 +139,12 @@ impl Trial<'_> {
         }
         let command_of = |action: &str| fixes.iter().find(|fix| fix.action == action)?.command.as_deref();
         match self.fault.repair {
-            Repair::Script(script) => self.script(script),
+            Repair::Script(script) => {
+                let changes = fixes.iter().filter(|fix| fix.action != "inspect" && !REMOVALS.contains(&&*fix.action));
+                self.errors
+                    .extend(changes.filter_map(|fix| Some(format!("`{}` was not tried", fix.command.as_ref()?))));
+                self.script(script);
+            }
             Repair::PrintedFix(action) => {
                 if let Some(command) = command_of(action) {
                     self.log(&format!("$ {command}"));
@@ -150,6 +174,19 @@ impl Trial<'_> {
     fn log(&self, line: &str) {
         print_measurement(&format!("{} at {} s", self.fault.name, self.began.elapsed().as_secs()), line);
     }
+}
+
+/// Runs each distinct command, and returns the errors.
+fn inspect(shop: &Shop<'_>, commands: &Receiver<String>) -> Vec<String> {
+    let (mut done, mut errors) = (BTreeSet::new(), Vec::new());
+    for command in commands.iter().filter(|command| done.insert(command.clone())) {
+        let result = shop.operator.attempt(&format!("timeout 90 {command}"));
+        print_measurement(&command, if result.is_ok() { "exit code 0" } else { "another exit code" });
+        // `doctor` exits with 1 when it finds the fault.
+        let error = result.err().filter(|output| !(command.ends_with(" doctor") && output.contains("error: found ")));
+        errors.extend(error.map(|output| format!("`{command}` failed: {output}")));
+    }
+    errors
 }
 
 /// Returns for how long the client has failed.
