@@ -184,7 +184,7 @@ mod tests {
     #[test]
     fn a_session_without_a_result_is_neither_a_failure_nor_a_pass() {
         use agent_core::ProbeOutcome::{Failure, Ignored, Success};
-        let instance = "000074000000".parse::<InstanceId>().unwrap();
+        let instance = InstanceId::derive(model::ClusterId(1), 1, 0);
         let failure = |is_read_only| Some(vec![DatabaseFailure { instance, is_read_only, reason: "why".to_owned() }]);
         let exit = |output: &str| Failure(format!("the command exited with code 1: {output}"));
         for (outcomes, expected) in [

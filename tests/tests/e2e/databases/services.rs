@@ -153,6 +153,27 @@ fn valkey_template_works_with_redis() {
 }
 
 #[test]
+fn a_service_that_rejects_writes_is_a_problem_until_it_accepts_them() {
+    if !test_skip::has_root_for("probing containers at their own addresses") {
+        return;
+    }
+    let Some(project) = Project::start() else { return };
+    project.deploy(0, &file("pg: { type: postgres }, my: { type: mariadb, variable: URL }, cache: { type: redis }"));
+    for (value, expected) in [(1, 3), (0, 0)] {
+        let alter = format!("ALTER SYSTEM SET default_transaction_read_only = {value}");
+        project.exits(0, &["service", "connect", "pg", "--", "-c", &alter, "-c", "SELECT pg_reload_conf()"]);
+        project.exits(0, &["service", "connect", "my", "--", "-e", &format!("SET GLOBAL tx_read_only = {value}")]);
+        project.run(&format!("service connect cache -- config set maxmemory {value}"));
+        eventually("the list follows the settings", seconds(90), || {
+            let seen = project.dev.cluster().get("/v3/problems");
+            let n_listed = list(&seen["problems"]).filter(|problem| problem["code"] == "database-read-only").count();
+            let has_advice = seen.to_string().contains("MAXMEMORY_POLICY");
+            if n_listed == expected && has_advice == (expected > 0) { Ok(()) } else { Err(seen.to_string()) }
+        });
+    }
+}
+
+#[test]
 fn memcached_serves_its_app_within_its_memory_limit() {
     let Some(project) = Project::start() else { return };
     project.run("auth policy set / --no-root --parameter none");

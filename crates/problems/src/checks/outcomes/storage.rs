@@ -118,7 +118,14 @@ fn database(state: &State, node: &NodeId, failure: &DatabaseFailure, found: &mut
     let id = &app.id;
     let logs = Fix::inspect(format!("ekiden logs {id}"));
     let problem = if failure.is_read_only {
+        // Redis and Valkey start each error with its code.
+        let advice = if failure.reason.starts_with("OOM") {
+            "raise its `mem`, or let it evict keys with `MAXMEMORY_POLICY: allkeys-lru` in its `env`"
+        } else {
+            "change the setting that the server names, unless it is read-only on purpose"
+        };
         Problem::new(Kind::DatabaseReadOnly, id, format!("{id} accepts no writes on {node}: {}", failure.reason))
+            .fix(Fix::manual(advice))
             .fix(Fix::runbook(Kind::DatabaseReadOnly))
             .fix(logs)
             .caused_by(Kind::DatabaseRefusing, id)
