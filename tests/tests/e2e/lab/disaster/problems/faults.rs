@@ -22,7 +22,7 @@ const MESSAGE_WITHIN: Duration = seconds(60);
 const UNNOTICED_WITHIN: Duration = seconds(150);
 
 /// These fixes say that they are for a host or program that is gone permanently, and every fault here is temporary.
-const REMOVALS: [&str; 3] = ["remove-node", "remove-server", "remove-gateway"];
+const REMOVALS: [&str; 4] = ["replace-node", "remove-node", "remove-server", "remove-gateway"];
 
 #[test]
 #[ignore = "needs the lab hosts and disrupts them: make problems"]
