@@ -61,6 +61,13 @@ pub fn problems(state: &State, observations: &Observations, now: ClusterTime) ->
     found
 }
 
+/// Returns whether this is the job of `ekiden run APP -- COMMAND`, whose user sees the result. Only its group's name
+/// shows that.
+pub(crate) fn is_one_off_command(app: &str) -> bool {
+    let suffix = app.rsplit('/').nth(1).and_then(|group| group.strip_prefix("run-"));
+    suffix.is_some_and(|suffix| suffix.len() == 8 && suffix.bytes().all(|byte| byte.is_ascii_hexdigit()))
+}
+
 /// Formats `1 node` or `3 nodes`.
 fn count(n: usize, noun: &str) -> String {
     format!("{n} {noun}{}", if n == 1 { "" } else { "s" })

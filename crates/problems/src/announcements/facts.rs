@@ -1,5 +1,6 @@
 //! What the state adds to the list of problems. It is replicated, so a new leader finds whatever the last one missed.
 
+use crate::checks::is_one_off_command;
 use crate::{Fix, Kind, List, Problem};
 use cluster::State;
 use model::operation::{Operation, OperationKind};
@@ -46,13 +47,6 @@ impl<'a> Facts<'a> {
         occurrences.sort_by_key(|occurrence| occurrence.entry);
         Self { state, list, now, failing_jobs, occurrences }
     }
-}
-
-/// Returns whether this is the job of `ekiden run APP -- COMMAND`, whose user sees the result. Only its group's name
-/// shows that.
-pub(super) fn is_one_off_command(app: &str) -> bool {
-    let suffix = app.rsplit('/').nth(1).and_then(|group| group.strip_prefix("run-"));
-    suffix.is_some_and(|suffix| suffix.len() == 8 && suffix.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
 fn failing_job(app: &App, clock: Timestamp) -> Option<ClusterProblem> {

@@ -399,6 +399,8 @@ fn failed_deployment_outlasts_an_election_and_a_one_off_command_is_ignored() {
         world.put_job(job, ("EKIDEN_JOB", "true"));
         world.exit(job, 3);
     }
+    let keys: Vec<_> = world.cluster.list().whole().all().map(|problem| problem.key.clone()).collect();
+    assert_eq!(keys, ["job-failed:/shop/migrate", "deployment-failed:/shop/migrate"]);
     for seconds in [5, 60, 60] {
         world.run(seconds, &[]);
         world.elect();

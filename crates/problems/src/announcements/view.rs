@@ -1,6 +1,7 @@
 //! The problems that one channel is interested in.
 
-use super::facts::{Facts, is_one_off_command};
+use super::facts::Facts;
+use crate::checks::is_one_off_command;
 use crate::{Kind, Severity};
 use model::AppId;
 use model::notification::Channel;

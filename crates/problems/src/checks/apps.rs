@@ -1,6 +1,6 @@
 //! Checks apps and jobs. [`super::availability`] checks their instance counts.
 
-use super::{Input, availability, count, replicas, with_reason};
+use super::{Input, availability, count, is_one_off_command, replicas, with_reason};
 use crate::{Action, Findings, Fix, Kind, Problem, Severity};
 use cluster::scheduling::status::StatusKind;
 use model::{App, ImportOutcome};
@@ -19,7 +19,7 @@ pub(super) fn check(input: Input<'_>, found: &mut Findings) {
     for app in state.apps().filter(|app| !app.removing) {
         replicas::check(input, app, found);
         outdated_secrets(input, app, found);
-        if is_calm(input, app) {
+        if is_calm(input, app) || (app.is_job() && is_one_off_command(app.id.as_str())) {
             continue;
         }
         let summary = render::summary(state, app, now, true);

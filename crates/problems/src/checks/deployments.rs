@@ -1,6 +1,6 @@
 //! Checks for deployments that have stalled or just failed.
 
-use super::{Input, with_reason};
+use super::{Input, is_one_off_command, with_reason};
 use crate::{Action, Findings, Fix, Kind, Problem};
 use cluster::scheduling::explain;
 use model::{Canary, Deployment, Outcome};
@@ -55,7 +55,7 @@ fn failed(deployment: &Deployment, found: &mut Findings) {
     let open = || deployment.changes.iter().filter(|(_, change)| !change.settled && change.step <= deployment.step);
     // A deployment can also fail after all its changes have settled, while it observes the new instances.
     let fallback = deployment.changes.iter().take(usize::from(open().next().is_none()));
-    for (id, _) in open().chain(fallback) {
+    for (id, _) in open().chain(fallback).filter(|(id, _)| !is_one_off_command(id.as_str())) {
         let problem = Problem::new(Kind::DeploymentFailed, id, format!("a deployment of {id} failed"));
         found.add(problem.since(deployment.ended_at).fix(Fix::inspect(format!("ekiden explain {}", deployment.id))));
     }
