@@ -20,4 +20,3 @@ mod tests;
 pub use announcer::Announcer;
 pub use facts::Facts;
 pub use view::View;
-pub use wording::describe;

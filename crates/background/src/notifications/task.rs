@@ -9,7 +9,7 @@ use control::{Freshness, SubmitError};
 use model::Timestamp;
 use model::notification::{Channel, LedgerChange};
 use problems::List;
-use problems::announcements::{Announcer, Facts, View, describe};
+use problems::announcements::{Announcer, Facts, View};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -62,7 +62,12 @@ impl NotificationTask {
                 && sender.deliveries.is_due(state, &Target::Channel(name.clone()), now)
             {
                 let ui_url = sender.ui_url(state);
-                let events = outgoing.events.listed.iter().map(|event| describe(&view, event, &ui_url)).collect();
+                let events = outgoing
+                    .events
+                    .listed
+                    .iter()
+                    .map(|event| worker.announcer.describe(&view, event, &ui_url))
+                    .collect();
                 let delivery = Delivery {
                     sender: sender.clone(),
                     name: name.clone(),

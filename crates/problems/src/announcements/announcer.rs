@@ -3,9 +3,11 @@
 use super::facts::Occurrence;
 use super::incidents::{HOLD_MS, MEMBERS_MAX, Review, Timers, is_in_onset};
 use super::view::View;
+use super::wording;
 use model::ClusterTime;
 use model::notification::{Announcement, IncidentId, Ledger, LedgerUpdate, Topic};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use wire::v3::NotificationEvent;
 
 /// How long a failover or a failed deployment waits for the announcement of a problem with the same app.
 const RELATED_WAIT_MS: u64 = 40_000;
@@ -26,6 +28,8 @@ pub struct Announcer {
     first_seen: BTreeMap<u64, ClusterTime>,
     /// The time and the number of events of each recent message.
     recent: VecDeque<(ClusterTime, u64)>,
+    /// The cause of each undelivered incident, which may have left the list by the time that the channel works.
+    causes: BTreeMap<IncidentId, String>,
 }
 
 impl Announcer {
@@ -47,9 +51,31 @@ impl Announcer {
                 update.incidents.push(incident);
             }
         }
+        self.remember_causes(view, ledger, &update);
+        // The gap counts from the delivery, which retries may delay.
+        if let Some((at, _)) = self.recent.back_mut().filter(|_| ledger.outgoing.is_some()) {
+            *at = view.facts.now;
+        }
         let n_events = ledger.waiting.count() + update.events.count();
         update.sends = n_events > 0 && ledger.outgoing.is_none() && self.take_turn(n_events, view.facts.now);
         (update != unchanged).then_some(update)
+    }
+
+    /// Returns an event as the channel receives it. `ui_url` is the address of the web UI, without `/ui`.
+    pub fn describe(&self, view: &View<'_>, event: &Announcement, ui_url: &str) -> NotificationEvent {
+        wording::describe(view, event, self.causes.get(&event.incident).map(String::as_str), ui_url)
+    }
+
+    fn remember_causes(&mut self, view: &View<'_>, ledger: &Ledger, update: &LedgerUpdate) {
+        let earlier = std::mem::take(&mut self.causes);
+        let outgoing = ledger.outgoing.iter().map(|message| &message.events);
+        for event in outgoing.chain([&ledger.waiting, &update.events]).flat_map(|events| &events.listed) {
+            if let Topic::Opened(key) | Topic::Escalated(key) = &event.topic
+                && let Some(cause) = earlier.get(&event.incident).cloned().or_else(|| wording::cause(view, key))
+            {
+                self.causes.insert(event.incident, cause);
+            }
+        }
     }
 
     /// Advances the cursor up to the first occurrence that must still wait.

@@ -1,7 +1,7 @@
 //! Runs the decisions against the real tracker and state machine, one second at a time.
 
 use super::facts::Occurrence;
-use super::{Announcer, Facts, View, describe};
+use super::{Announcer, Facts, View};
 use crate::testing::Scenario;
 use crate::{Action, Findings, Fix, Kind, Problem, Severity, Subject, Tracker};
 use cluster::Command;
@@ -103,8 +103,9 @@ impl World {
             assert_eq!(self.ledger().changed(change, u64::MAX, state.time()), None, "an update applies only once");
         }
         if let Some(message) = self.ledger().outgoing.clone().filter(|_| !self.is_channel_down) {
-            self.messages
-                .push(message.events.listed.iter().map(|event| describe(&view, event, "https://ui")).collect());
+            self.messages.push(
+                message.events.listed.iter().map(|event| self.announcer.describe(&view, event, "https://ui")).collect(),
+            );
             self.n_events += message.events.count();
             self.record(LedgerChange::Delivered(message.id));
         }
@@ -263,6 +264,20 @@ fn message_has_the_cause_a_safe_fix_the_failover_and_a_link() {
     assert_eq!([&event.summary, &event.link], ["n1 is lost", "https://ui/ui/problems"]);
     assert_eq!(event.effects, ["/shop/db failed over because its primary was unavailable", "/shop/db has app-down"]);
     assert_eq!(event.fixes, ["start the host", "see `ekiden problem list` for the fixes that can lose data"]);
+}
+
+#[test]
+fn late_message_keeps_its_cause_and_the_gap_before_the_resolution() {
+    let mut world = World::new();
+    world.is_channel_down = true;
+    world.run(20, &[lost("n1")]);
+    world.run(400, &[]);
+    world.is_channel_down = false;
+    world.run(9, &[]);
+    assert_eq!(world.told(), ["problem.opened n1"]);
+    assert_eq!(world.messages[0][0].summary, "this has since ended: n1 is lost");
+    world.run(2, &[]);
+    assert_eq!(world.told(), ["problem.opened n1", "problem.resolved n1"]);
 }
 
 #[test]

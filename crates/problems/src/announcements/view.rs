@@ -58,6 +58,10 @@ impl<'a> View<'a> {
         Self { facts, channel, groups, listed }
     }
 
+    pub(super) fn group_of(&self, key: &str) -> Option<&Group<'a>> {
+        self.groups.iter().find(|group| group.members().any(|problem| problem.key == key))
+    }
+
     /// Returns whether a problem is known to be of no more interest. One that is muted or unchecked still is.
     pub(super) fn is_gone(&self, key: &str) -> bool {
         self.listed.get(key).map_or_else(|| self.facts.list.is_resolved(key), |is_selected| !is_selected)

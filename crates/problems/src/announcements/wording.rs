@@ -1,6 +1,6 @@
-//! Words an event from the current list and state. A problem that has ended in the meantime has only its title.
+//! Words an event from the current list and state.
 
-use super::view::View;
+use super::view::{Group, View};
 use crate::{Fix, Kind, Severity};
 use cluster::State;
 use model::notification::{Announcement, Topic};
@@ -13,13 +13,18 @@ const EFFECT_BYTES_MAX: usize = 200;
 const EFFECTS_MAX: usize = 5;
 const FIXES_MAX: usize = 3;
 
-/// Returns an event as a channel receives it. `ui_url` is the address of the web UI, without `/ui`.
-pub fn describe(view: &View<'_>, event: &Announcement, ui_url: &str) -> NotificationEvent {
+/// Returns an event as a channel receives it. `last_cause` stands in for a problem that is no longer listed.
+pub(super) fn describe(
+    view: &View<'_>,
+    event: &Announcement,
+    last_cause: Option<&str>,
+    ui_url: &str,
+) -> NotificationEvent {
     let state = view.facts.state;
     let problems = || "problems".to_owned();
     let (described, page) = match &event.topic {
-        Topic::Opened(key) => (problem(view, key, "problem.opened"), problems()),
-        Topic::Escalated(key) => (problem(view, key, "problem.escalated"), problems()),
+        Topic::Opened(key) => (problem(view, key, last_cause, "problem.opened"), problems()),
+        Topic::Escalated(key) => (problem(view, key, last_cause, "problem.escalated"), problems()),
         Topic::Resolved(key) => (resolution(view, key), problems()),
         Topic::DeploymentFailed(id, app) => (deployment(view, *id, app), format!("deployment/{id}")),
         Topic::Failover(app) => (failover(state, app), format!("app{app}")),
@@ -60,15 +65,26 @@ fn outline(key: &str, event_type: &str, job_type: &str) -> NotificationEvent {
     }
 }
 
-fn problem(view: &View<'_>, key: &str, event_type: &str) -> NotificationEvent {
-    let mut event = outline(key, event_type, "job.failed");
-    let Some(group) = view.groups.iter().find(|group| group.members().any(|problem| problem.key == key)) else {
-        return event;
-    };
-    event.summary = match group.outside_cause {
+/// Returns the sentence about the cause of a listed problem.
+pub(super) fn cause(view: &View<'_>, key: &str) -> Option<String> {
+    view.group_of(key).map(summary)
+}
+
+fn summary(group: &Group<'_>) -> String {
+    match group.outside_cause {
         Some(title) => format!("{title}, so {}", group.head.message),
         None => group.head.message.clone(),
+    }
+}
+
+fn problem(view: &View<'_>, key: &str, last_cause: Option<&str>, event_type: &str) -> NotificationEvent {
+    let mut event = outline(key, event_type, "job.failed");
+    let Some(group) = view.group_of(key) else {
+        let prefix = if view.facts.list.is_resolved(key) { "this has since ended: " } else { "" };
+        event.summary = format!("{prefix}{}", last_cause.unwrap_or(&event.title));
+        return event;
     };
+    event.summary = summary(group);
     event.effects = group.effects.iter().map(|effect| effect.message.clone()).collect();
     // A message may be read hours later, when a fix that can lose data is no longer right.
     let (risky, safe): (Vec<&ProblemFix>, Vec<_>) = group.head.fixes.iter().partition(|fix| fix.can_lose_data);
