@@ -94,13 +94,15 @@ impl Ssh {
     async fn use_sudo(&mut self, session: &mut Session<'_>) -> Result<()> {
         self.privilege = Privilege::Sudo;
         let Err(mut refusal) = self.execute("true", &b""[..]).await else { return Ok(()) };
-        if refusal.to_string().contains("password") {
-            let prompt = format!("Password for sudo on {}: ", self.target);
-            if let Some(password) = session.var(PASSWORD_VARIABLE).or_else(|| session.prompt_password(&prompt)) {
-                self.privilege = Privilege::SudoWithPassword(password);
-                let Err(error) = self.execute("true", &b""[..]).await else { return Ok(()) };
-                refusal = error;
-            }
+        if refusal.kind == Kind::Unreachable {
+            return Err(refusal);
+        }
+        // sudo and sudo-rs word their refusals differently, so any refusal may mean that a password is needed.
+        let prompt = format!("Password for sudo on {}: ", self.target);
+        if let Some(password) = session.var(PASSWORD_VARIABLE).or_else(|| session.prompt_password(&prompt)) {
+            self.privilege = Privilege::SudoWithPassword(password);
+            let Err(error) = self.execute("true", &b""[..]).await else { return Ok(()) };
+            refusal = error;
         }
         let error = Error::new(Kind::Denied, format!("cannot become root on {}", refusal.message));
         Err(error.hint(format!("connect as root or as a user who may run sudo; {PASSWORD_VARIABLE} sets its password")))
@@ -155,12 +157,19 @@ impl Ssh {
 
     /// Makes the last line of the error output the message, and the others its details.
     fn failure(&self, output: &Output) -> Error {
-        let printed = String::from_utf8_lossy(&output.stderr);
+        let (mut printed, stdout) = (String::from_utf8_lossy(&output.stderr), String::from_utf8_lossy(&output.stdout));
+        // cloud-init rejects root's login on standard output. A script's own output may contain a token.
+        if output.status.code() != Some(SSH_FAILED) && !stdout.contains(OUTPUT_MARKER) {
+            printed = format!("{stdout}\n{printed}").into();
+        }
         let mut lines: Vec<&str> = printed.lines().map(str::trim_end).filter(|line| !line.is_empty()).collect();
         let message = lines.pop().map_or_else(|| format!("the command failed ({})", output.status), str::to_owned);
         let error = if output.status.code() == Some(SSH_FAILED) {
-            Error::new(Kind::Unreachable, format!("{}: {message}", self.target))
-                .hint(format!("check that `{}` works without a prompt", self.target.command()))
+            let mut hint = format!("check that `{}` works without a prompt", self.target.command());
+            if printed.contains("HOST IDENTIFICATION HAS CHANGED") {
+                hint.push_str("; if you have reinstalled the host, remove its old key with `ssh-keygen -R HOST`");
+            }
+            Error::new(Kind::Unreachable, format!("{}: {message}", self.target)).hint(hint)
         } else {
             Error::new(Kind::Unexpected, format!("{}: {message}", self.target))
         };

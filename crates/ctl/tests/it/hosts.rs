@@ -116,6 +116,27 @@ async fn installs_nothing_unless_the_package_runs_on_every_host() {
     assert_eq!(hosts.callers("install_dependencies"), [""; 0]);
 }
 
+#[tokio::test]
+async fn shows_why_a_cloud_image_rejects_root() {
+    let hosts = Hosts::new(&[("a", "")]);
+    hosts.write("a.login", "echo 'Please login as the user admin'; echo; exit 142");
+    let seen = hosts.run("", "cluster create root@a").await;
+    assert!(seen.contains("error: root@a: Please login as the user admin\n"), "{seen}");
+}
+
+#[tokio::test]
+async fn sends_the_password_to_sudo_rs() {
+    let mut hosts = Hosts::new(&[("a", "")]);
+    let login = "user=1000; case $2:$script in sh:* | *' -S '*:secret*) ;; \
+                 *) echo 'sudo-rs: interactive authentication is required' >&2; exit 1 ;; esac";
+    hosts.write("a.login", login);
+    let seen = hosts.run("", "cluster create admin@a --dry-run").await;
+    assert!(seen.contains("cannot become root on admin@a"), "{seen}");
+    hosts.user.vars.push(("EKIDEN_SUDO_PASSWORD", "secret".to_owned()));
+    let seen = hosts.run("", "cluster create admin@a --dry-run").await;
+    assert!(seen.ends_with("-- exit 0\n"), "{seen}");
+}
+
 fn node(name: &str) -> Value {
     let resources = json!({ "cpus": 1, "mem": 1, "disk": 1 });
     json!({
