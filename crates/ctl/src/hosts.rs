@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `target`, `ssh`, `script` | Running the shell functions in `scripts` on a host, as root |
 //! | `facts`, `host` | What is known about a host |
-//! | `checks`, `network`, `plan`, `config` | The decisions, as pure functions |
+//! | `checks`, `warnings`, `network`, `plan`, `config` | The decisions, as pure functions |
 //! | `catalog`, `package`, `download` | Choosing, fetching and sending the package |
 //! | `setup` | Carrying out a plan |
 //! | `public_ports` | Trying the edges' ports from this machine |
@@ -28,6 +28,7 @@ pub(crate) mod script;
 pub(crate) mod setup;
 pub(crate) mod ssh;
 pub(crate) mod target;
+mod warnings;
 
 /// The port of a server's API.
 pub(crate) const API_PORT: u16 = 8080;

@@ -460,6 +460,11 @@ impl<'a> Session<'a> {
         }
     }
 
+    /// Prints a warning to stderr unless `--quiet` is set.
+    pub(crate) fn warn(&mut self, line: &str) {
+        self.note_toned("warning: ", Tone::Busy, line);
+    }
+
     /// Like `note`, with a colored prefix.
     pub(crate) fn note_toned(&mut self, mark: &str, tone: Tone, line: &str) {
         if !self.quiet {

@@ -63,7 +63,7 @@ fn docker_problem(facts: &Facts) -> Option<String> {
 }
 
 /// Returns the major and minor number.
-fn version(text: &str) -> (u32, u32) {
+pub(super) fn version(text: &str) -> (u32, u32) {
     let mut numbers = text.split(|c: char| !c.is_ascii_digit()).map(|digits| digits.parse().unwrap_or(0));
     (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0))
 }

@@ -20,6 +20,15 @@ pub(crate) struct Facts {
     pub(crate) missing: Vec<String>,
     pub(crate) docker: Docker,
     pub(crate) docker_id: Option<String>,
+    /// Whether its containers stop with the Docker daemon.
+    pub(crate) lacks_live_restore: bool,
+    /// The MTUs of its default route and of Docker's bridge.
+    pub(crate) mtu: Option<u32>,
+    pub(crate) docker_mtu: Option<u32>,
+    /// The version of restic that it has or would get, if known.
+    pub(crate) restic: Option<String>,
+    /// Those of Ekiden's ports to which its firewall admits only some clients.
+    pub(crate) restricted: Vec<u16>,
     /// `ufw`, `firewalld`, `nftables` or `iptables`.
     pub(crate) firewall: Option<String>,
     /// Each address with its interface.
@@ -89,6 +98,11 @@ impl Facts {
             ("docker", "client") => self.docker = Docker::Client,
             ("docker", _) => self.docker = Docker::Version(text),
             ("docker_id", _) => self.docker_id = Some(text),
+            ("live_restore", "false") => self.lacks_live_restore = true,
+            ("mtu", _) => self.mtu = value.parse().ok(),
+            ("docker_mtu", _) => self.docker_mtu = value.parse().ok(),
+            ("restic", _) => self.restic = Some(text),
+            ("restricted", _) => self.restricted.extend(value.parse::<u16>()),
             ("firewall", _) => self.firewall = Some(text),
             ("address", _) => self.addresses.extend(rest.parse().map(|address| (first.to_owned(), address))),
             ("listener", _) => self.listeners.extend(first.parse().map(|port: u16| (port, rest.to_owned()))),

@@ -2,6 +2,7 @@
 
 use super::API_PORT;
 use super::facts::Facts;
+use super::plan::Roles;
 use super::script::{self, Script};
 use super::ssh::Ssh;
 use super::target::Target;
@@ -42,7 +43,8 @@ impl Host {
 
     async fn describe(connection: Result<Ssh>) -> Result<Self> {
         let ssh = connection?;
-        let printed = ssh.run(&Script::reading(&[script::FACTS, script::FIREWALL]).then("facts")).await?;
+        let ports = Roles { is_server: true, is_edge: true }.ports().into_iter().map(|port| port.to_string());
+        let printed = ssh.run(&Script::reading(&[script::FACTS, script::FIREWALL]).call("facts", ports)).await?;
         Ok(Self { ssh, facts: Facts::parse(&printed) })
     }
 }

@@ -53,6 +53,9 @@ pub(crate) struct Summary {
     pub(crate) installs: Vec<String>,
     pub(crate) firewall: Option<String>,
     pub(crate) ports: Vec<u16>,
+    /// The ports whose narrower firewall rules are kept.
+    pub(crate) restricted: Vec<u16>,
+    pub(crate) warnings: Vec<String>,
 }
 
 impl Summary {
@@ -70,15 +73,19 @@ impl Summary {
             installs,
             firewall: facts.firewall.clone(),
             ports: roles.ports(),
+            restricted: roles.ports().into_iter().filter(|port| facts.restricted.contains(port)).collect(),
+            warnings: Vec::new(),
         }
     }
 
     /// Describes the change to the firewall.
     pub(crate) fn firewall_change(&self) -> String {
-        let ports: Vec<String> = self.ports.iter().map(u16::to_string).collect();
+        let ports: Vec<String> =
+            self.ports.iter().filter(|port| !self.restricted.contains(port)).map(u16::to_string).collect();
         match self.firewall.as_deref() {
             None => format!("none; needs TCP {}", ports.join(",")),
             Some("iptables") => format!("iptables: unchanged; open TCP {} yourself", ports.join(",")),
+            Some(kind) if ports.is_empty() => format!("{kind}: open no port"),
             Some(kind) => format!("{kind}: open TCP {}", ports.join(",")),
         }
     }
@@ -127,5 +134,12 @@ mod tests {
         assert_eq!(choose_servers(&[&clean, &server], 1), [false, true]);
         assert_eq!(choose_servers(&[&clean, &clean, &server, &server], 3), [true, false, true, true]);
         assert_eq!(choose_servers(&[&server, &server], 1), [true, true]);
+    }
+
+    #[test]
+    fn restricted_port_is_not_opened() {
+        let facts = Facts::debian("a", "firewall=ufw\nrestricted=8080");
+        let summary = Summary::new("a".to_owned(), &facts, "10.0.0.1", Roles { is_server: true, is_edge: false }, true);
+        assert_eq!(summary.firewall_change(), "ufw: open TCP 4800,4801");
     }
 }

@@ -114,4 +114,57 @@ mod tests {
         }
         assert!(!passes("check_not_older", ["true", "v1"]) && !passes("check_format", ["true", "1"]));
     }
+
+    /// Runs calls that define their own stand-ins for programs, and returns the output.
+    fn output_of(script: &Script) -> String {
+        let output = run(&script.text());
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8(output.stdout).unwrap().replace(OUTPUT_MARKER, "").trim().to_owned()
+    }
+
+    #[test]
+    fn narrower_firewall_rules_are_kept() {
+        const STAND_INS: &str = r#"firewall_kind() { echo "$kind"; }; quietly() { printf '%s ' "${3%/tcp}"; }
+            ufw() { echo "$listing"; }; nft() { ufw; }; open_in_nftables() { echo "$@"; }"#;
+        for (kind, listing, opened) in [
+            ("ufw", "ufw allow 22/tcp", "80 8080"),
+            ("ufw", "ufw allow from 192.0.2.1 to any port 8080 proto tcp comment 'to any port 80'", "80"),
+            ("ufw", "ufw allow in on wg0 to any port 80,8000:8100 proto tcp", ""),
+            ("ufw", "ufw limit 8080/tcp", "80"),
+            (
+                "ufw",
+                "ufw deny from 192.0.2.1 to any port 80\nufw allow from 192.0.2.1 to any port 8080 proto udp",
+                "80 8080",
+            ),
+            ("nftables", "chain input {\nip saddr { 192.0.2.1, 192.0.2.2 } tcp dport { 22, 8080 } accept", "80"),
+            ("nftables", "chain input {\ntcp dport 8080 ip saddr != 192.0.2.1 drop", "80"),
+            ("nftables", "chain input {\nip saddr 192.0.2.1 tcp dport 80 accept\ntcp dport 1-99 accept", "80 8080"),
+            ("nftables", "chain DOCKER {\nip daddr 172.17.0.2 tcp dport 80 accept", "80 8080"),
+        ] {
+            let script =
+                Script::reading(&[FIREWALL]).call("export", [format!("kind={kind}"), format!("listing={listing}")]);
+            assert_eq!(output_of(&script.then(STAND_INS).call("open_ports", ["80", "8080"])), opened, "{listing}");
+        }
+    }
+
+    #[test]
+    fn new_docker_gets_live_restore_and_a_smaller_mtu() {
+        const STAND_INS: &str = r#"put() { printf %s "$4" >"$3"; }
+            ip() { if [ "$2" = route ]; then echo 'default via 10.0.0.1 dev ens4'; else echo "2: $4: mtu $link up"; fi; }"#;
+        let own = r#"{"live-restore": false, "mtu": 1400}"#;
+        for (before, mtu, after) in [
+            ("", 9001, r#"{"live-restore": true}"#),
+            ("{\n}\n", 1460, r#"{"live-restore": true, "mtu": 1460}"#),
+            ("\n{\n\"log-opts\": {\"tag\": \"a\"}}", 1500, r#"{"live-restore": true, "log-opts": {"tag": "a"}}"#),
+            (own, 1460, own),
+        ] {
+            let file = tempfile::NamedTempFile::new().unwrap();
+            std::fs::write(&file, before).unwrap();
+            let script = Script::reading(&[PACKAGES]).call("export", [format!("link={mtu}")]).then(STAND_INS);
+            let written =
+                output_of(&script.call("configure_docker", file.path().to_str()).call("cat", file.path().to_str()));
+            let parse = |text: &str| serde_json::from_str::<serde_json::Value>(text).unwrap();
+            assert_eq!(parse(&written), parse(after));
+        }
+    }
 }

@@ -8,7 +8,7 @@ use super::inventory::{Inventory, Machine};
 use super::package::Package;
 use super::plan::{Roles, Summary};
 use super::script::{self, Script};
-use super::{RPC_PORT, checks, network};
+use super::{RPC_PORT, checks, network, warnings};
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
@@ -117,6 +117,11 @@ pub(crate) fn print_plan(session: &mut Session<'_>, plan: &[Assignment<'_>], is_
         session.table(&table, "")?;
     }
     session.note(&super::plan::provider_firewall_advice(&summaries));
+    for Summary { host, warnings, .. } in &summaries {
+        for warning in warnings {
+            session.warn(&format!("{host}: {warning}"));
+        }
+    }
     Ok(())
 }
 
@@ -136,7 +141,15 @@ pub(crate) async fn install(
         on_all(uploads).await.map_err(|error| error.detail("nothing was installed"))?;
     }
     session.note("installing packages and opening ports");
-    on_all(plan.iter().map(Assignment::install)).await.map(drop)
+    on_all(plan.iter().map(Assignment::install)).await?;
+    // A new host may have had no package lists when the plan was made.
+    let query = Script::reading(&[script::FACTS]).then("restic_version");
+    for host in plan.iter().map(|new| new.host).filter(|host| host.facts.restic.is_none()) {
+        if let Some(warning) = warnings::old_restic(&host.ssh.run(&query).await?) {
+            session.warn(&format!("{}: {warning}", host.ssh.target));
+        }
+    }
+    Ok(())
 }
 
 /// Adds a server through `seed`, and waits until it votes.
@@ -219,7 +232,8 @@ impl<'a> Assignment<'a> {
 
     fn summary(&self) -> Summary {
         let host = self.host.ssh.target.to_string();
-        Summary::new(host, &self.host.facts, &self.address, self.roles, self.package.is_some())
+        let warnings = warnings::of(&self.host.facts, self.roles, self.location(), self.host.ssh.address);
+        Summary { warnings, ..Summary::new(host, &self.host.facts, &self.address, self.roles, self.package.is_some()) }
     }
 
     fn location(&self) -> Location<'_> {

@@ -52,6 +52,13 @@ is_packaged() { [ "$(dpkg-query -W -f '${db:Status-Want}' ekiden 2>/dev/null)" =
 
 checksum() { sha256sum <"$1" | cut -d ' ' -f 1; }
 
+# Prints the MTU of the default route or its interface, if there is one.
+host_mtu() {
+    route=$(ip -4 route show default | head -n 1)
+    device=${route#* dev }
+    [ -z "$route" ] || echo "$route $(ip -o link show "${device%% *}")" | grep -Eo ' mtu [0-9]+' | sed 's/.* //; q'
+}
+
 # Succeeds if a unit runs a binary that has since been replaced.
 is_outdated() {
     pid=$(systemctl show --property MainPID --value "$1")

@@ -1,7 +1,7 @@
 # shellcheck shell=sh
 # Describes a host, and changes nothing on it.
 
-# Prints a `key=value` line for each fact.
+# facts PORT...: prints a `key=value` line for each fact.
 facts() {
     [ ! -e /run/ekiden-setup.lock ] || lock
     name=$(! has_joined agent || setting agent name)
@@ -14,7 +14,11 @@ facts() {
     ! has apt-get || echo "apt=yes"
     for program in ip ss iptables restic rsync; do has $program || echo "missing=$program"; done
     docker_facts
+    echo "restic=$(restic_version)"
     echo "firewall=$(firewall_kind)"
+    rules=$(port_rules)
+    for port; do ! is_restricted "$port" "$rules" || echo "restricted=$port"; done
+    ! has ip || echo "mtu=$(host_mtu)"
     ! has ip || ip -4 -o address show scope global up | awk '{ sub("/.*", "", $4); print "address=" $2, $4 }'
     ! has ss || ss -Hltnp | sed -n 's/^[^:]* [^ ]*:\([0-9]*\) .*users:(("\([^"]*\)".*/listener=\1 \2/p'
     ekiden_facts
@@ -26,8 +30,21 @@ docker_facts() {
     elif has dockerd; then
         echo "docker=$(dockerd --version | sed 's/^Docker version \([^,]*\).*/\1/')"
         echo "docker_id=$(timeout 10 docker info --format '{{.ID}}' 2>/dev/null)"
+        echo "live_restore=$(timeout 10 docker info --format '{{if .ID}}{{.LiveRestoreEnabled}}{{end}}' 2>/dev/null)"
+        echo "docker_mtu=$(timeout 10 docker network inspect bridge --format '{{index .Options "com.docker.network.driver.mtu"}}' 2>/dev/null)"
     elif has docker; then
         echo "docker=client"
+    elif grep -Eqs '"live-restore" *: *false' /etc/docker/daemon.json; then
+        echo "live_restore=false"
+    fi
+}
+
+# Prints the installed version, or else the one that apt would install, if it has package lists.
+restic_version() {
+    if has restic; then
+        restic version | awk '{ print $2; exit }'
+    elif has apt-cache; then
+        apt-cache policy restic 2>/dev/null | sed -n 's/^ *Candidate: \([0-9][0-9.]*\).*/\1/p'
     fi
 }
 

@@ -24,12 +24,52 @@ filtering_chains() {
         is_base && /policy drop|^\t*(counter packets [0-9]+ bytes [0-9]+ )?(drop|reject)/ { print table, chain; is_base = 0 }'
 }
 
-# open_ports PORT...
+# Prints `some PORTS` for each of the host's rules that admits only some clients, and `all PORTS` for each that admits
+# all. PORTS is a list such as 80,8000-8100.
+port_rules() {
+    case $(firewall_kind) in
+    ufw)
+        ufw show added | sed -En "s/ comment '.*//; /[ \/]udp| out /d; s/:/-/g
+            s/^ufw (allow|limit) .*to [^ ]+ port ([0-9,-]+).*/some \2/p
+            s/^ufw (allow|limit) (log[^ ]* )?([0-9,-]+).*/all \3/p"
+        ;;
+    firewalld)
+        firewall-cmd --list-all-zones | awk '
+            /^[^ \t]/ { active = /active|default/ }
+            !active { next }
+            $1 == "sources:" { who = NF > 1 ? "some" : "all" }
+            $1 == "ports:" { for (i = 2; i <= NF; i++) if (sub("/tcp", "", $i)) print who, $i }
+            /source .* port=.*"tcp".* accept/ { sub(/.* port="/, ""); sub(/".*/, ""); print "some", $0 }'
+        ;;
+    nftables)
+        nft list ruleset 2>/dev/null | awk '
+            $1 == "chain" { skip = $2 ~ /^[A-Z]|^ufw/ }
+            / hook / && !/hook input/ { skip = 1 }
+            skip || !/ accept|!=.* (drop|reject)/ { next }
+            { who = /saddr|daddr|iif/ ? "some" : "all"; gsub(/, /, ",") }
+            sub(/.*(tcp|th) dport [{ ]*/, "") { print who, $1 }'
+        ;;
+    esac
+}
+
+# is_restricted PORT RULES: succeeds if the operator admits only some clients to the port.
+is_restricted() {
+    echo "$2" | awk -v port="$1" '
+        { for (i = split($2, list, ","); i; i--) { n = split(list[i], ends, "-"); if (ends[1] + 0 <= port && port <= ends[n] + 0) seen[$1] = 1 } }
+        END { exit !seen["some"] || seen["all"] }'
+}
+
+# open_ports PORT...: leaves restricted ports as they are.
 open_ports() {
+    rules=$(port_rules)
+    for port; do
+        shift
+        is_restricted "$port" "$rules" || set -- "$@" "$port"
+    done
     case $(firewall_kind) in
     ufw)
         for port; do
-            ufw show added | grep -Eq "^ufw allow $port/tcp( |\$)" || quietly ufw allow "$port/tcp" comment ekiden
+            ufw show added | grep -Eq "^ufw (allow|limit) $port/tcp( |\$)" || quietly ufw allow "$port/tcp" comment ekiden
         done
         ;;
     firewalld) open_in_firewalld "$@" ;;
@@ -39,7 +79,7 @@ open_ports() {
 
 open_in_firewalld() {
     put 644 root:root /etc/firewalld/services/ekiden.xml \
-        "<service><short>Ekiden</short>$(printf '<port protocol="tcp" port="%s"/>' "$@")</service>"
+        "<service><short>Ekiden</short>$([ $# = 0 ] || printf '<port protocol="tcp" port="%s"/>' "$@")</service>"
     quietly firewall-cmd --reload
     for zone in $(firewalld_zones); do
         quietly firewall-cmd --zone "$zone" --add-service ekiden
@@ -54,9 +94,10 @@ firewalld_zones() {
 # An accept in one table does not override a drop in another, so the rules go into the host's own chains.
 open_in_nftables() {
     ports=$(echo "$*" | tr ' ' ,)
+    match="tcp dport { $ports }"
     rules=$(
         filtering_chains input | while read -r chain; do
-            printf "insert rule $chain %s accept comment \"ekiden\"\n" "tcp dport { $ports }" 'ct status dnat'
+            printf "insert rule $chain %s accept comment \"ekiden\"\n" ${ports:+"$match"} 'ct status dnat'
         done
         filtering_chains forward | while read -r chain; do
             printf "insert rule $chain %s accept comment \"ekiden\"\n" 'ct status dnat' 'ct state established,related' \
@@ -86,21 +127,4 @@ nftables_deletions() {
         $1 == "table" { table = $2 " " $3 }
         $1 == "chain" { chain = $2 }
         chain !~ /^[A-Z]|^ufw/ && /accept comment "ekiden" # handle/ { print "delete rule", table, chain, "handle", $NF }'
-}
-
-close_ports() {
-    if has ufw; then
-        for rule in $(ufw show added | sed -n "s|^ufw allow \([0-9]*/tcp\) comment 'ekiden'\$|\1|p"); do
-            quietly ufw delete allow "$rule"
-        done
-    fi
-    if [ -e /etc/firewalld/services/ekiden.xml ] && systemctl --quiet is-active firewalld; then
-        quietly firewall-cmd --permanent --delete-service ekiden
-        quietly firewall-cmd --reload
-    fi
-    if [ -e /etc/ekiden/firewall.nft ]; then
-        nftables_deletions | nft -f -
-        [ ! -e "$(nftables_file)" ] || sed -i '\|^include "/etc/ekiden/firewall\*.nft"$|d' "$(nftables_file)"
-        rm /etc/ekiden/firewall.nft
-    fi
 }

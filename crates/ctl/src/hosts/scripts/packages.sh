@@ -105,14 +105,33 @@ install_package() {
     rm -f $upload $upload.deb
 }
 
+# configure_docker FILE: adds the settings that a new Docker needs, unless the file has them.
+configure_docker() {
+    # Containers then keep running while Docker is upgraded.
+    add_json "$1" live-restore true
+    # Docker assumes 1500, and larger packets than the network carries can stall connections.
+    mtu=$(host_mtu)
+    [ "${mtu:-1500}" -ge 1500 ] || add_json "$1" mtu "$mtu"
+}
+
+# add_json FILE KEY VALUE
+add_json() {
+    json=$(cat "$1" 2>/dev/null) || true
+    case $json in
+    *"\"$2\""*) return ;;
+    *:*) json="{ \"$2\": $3,${json#*\{}" ;;
+    *) json="{ \"$2\": $3 }" ;;
+    esac
+    put "$(stat -c %a "$1" 2>/dev/null || echo 644)" root:root "$1" "$json
+"
+}
+
 install_dependencies() {
     packages=
     for program in iptables restic rsync; do has $program || packages="$packages $program"; done
     if ! has dockerd; then
         packages="$packages docker.io"
-        # Containers then keep running while Docker is upgraded.
-        [ -e /etc/docker/daemon.json ] || put 644 root:root /etc/docker/daemon.json '{ "live-restore": true }
-'
+        configure_docker /etc/docker/daemon.json
     fi
     if has apt-get; then
         [ -z "$(dpkg --audit)" ] || quietly env DEBIAN_FRONTEND=noninteractive dpkg --force-confold --configure --pending

@@ -21,3 +21,20 @@ uninstall() {
     systemctl daemon-reload
     systemctl reset-failed 'ekiden-*'
 }
+
+close_ports() {
+    if has ufw; then
+        for rule in $(ufw show added | sed -n "s|^ufw allow \([0-9]*/tcp\) comment 'ekiden'\$|\1|p"); do
+            quietly ufw delete allow "$rule"
+        done
+    fi
+    if [ -e /etc/firewalld/services/ekiden.xml ] && systemctl --quiet is-active firewalld; then
+        quietly firewall-cmd --permanent --delete-service ekiden
+        quietly firewall-cmd --reload
+    fi
+    if [ -e /etc/ekiden/firewall.nft ]; then
+        nftables_deletions | nft -f -
+        [ ! -e "$(nftables_file)" ] || sed -i '\|^include "/etc/ekiden/firewall\*.nft"$|d' "$(nftables_file)"
+        rm /etc/ekiden/firewall.nft
+    fi
+}
