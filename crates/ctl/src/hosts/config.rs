@@ -1,8 +1,8 @@
 //! The configuration files of new hosts.
 
+use super::facts::Facts;
 use super::network::is_private;
 use super::{API_PORT, PEER_PORT, RPC_PORT};
-use std::net::Ipv4Addr;
 use toml::{Table, Value, toml};
 
 /// Lets an agent mount secret files and host volumes.
@@ -34,7 +34,7 @@ impl Location<'_> {
 }
 
 /// Returns a server's file, with the settings of another server. Clients reach its API at `external`.
-pub(crate) fn server(other: &Table, location: Location<'_>, external: &[Ipv4Addr]) -> String {
+pub(crate) fn server(other: &Table, location: Location<'_>, external: &[String]) -> String {
     const OWN_KEYS: [&str; 4] = ["id", "servers", "members", "link_listen"];
     let mut table = other.clone();
     table.retain(|key, _| !OWN_KEYS.contains(&key));
@@ -55,6 +55,11 @@ pub(crate) fn server(other: &Table, location: Location<'_>, external: &[Ipv4Addr
         allowed_hosts = hosts
     });
     file(&table)
+}
+
+/// Returns whether the API certificate of a host's server has `name`, or gets it when the server is set up.
+pub(crate) fn covers(facts: &Facts, name: &str) -> bool {
+    facts.server_config.as_ref().is_none_or(|text| text.contains(&format!("\"{name}:{API_PORT}\"")))
 }
 
 /// Returns the files in the configuration directory that a server's settings name.
@@ -96,12 +101,18 @@ pub(crate) fn agent(
 }
 
 /// Returns a gateway's file.
-pub(crate) fn gateway(location: Location<'_>, is_edge: bool) -> String {
+pub(crate) fn gateway(location: Location<'_>, is_edge: bool, has_ipv6: bool) -> String {
     let peer_listen = location.listen(PEER_PORT);
-    let table = toml! {
+    let mut table = toml! {
         edge = is_edge
         peer_listen = peer_listen
     };
+    if is_edge && has_ipv6 {
+        table.extend(toml! {
+            http_listen = "[::]:80"
+            https_listen = "[::]:443"
+        });
+    }
     file(&table)
 }
 
@@ -136,7 +147,7 @@ mod tests {
             client_secret_file = "/etc/ekiden/login-secret"
             ca_file = "/etc/ekiden/../shadow"
         };
-        let external = ["203.0.113.1", "203.0.113.2"].map(|address| address.parse().unwrap());
+        let external = ["203.0.113.1", "203.0.113.2"].map(str::to_owned);
         let expected = toml! {
             data_dir = "/var/lib/ekiden/server"
             listen = "0.0.0.0:8080"
@@ -158,6 +169,20 @@ mod tests {
         let location = Location { address: "203.0.113.2", is_on_interface: false };
         let written = server(&Table::new(), location, &[]);
         assert!(written.contains("advertise = \"203.0.113.2\"") && written.contains("rpc_listen = \"0.0.0.0:4800\""));
-        assert!(gateway(location, true).contains("peer_listen = \"0.0.0.0:4801\""));
+        assert!(gateway(location, true, false).contains("peer_listen = \"0.0.0.0:4801\""));
+    }
+
+    #[test]
+    fn host_name_is_used_only_if_the_certificate_has_it() {
+        let server_config = Some(server(&Table::new(), PRIVATE, &["a.example".to_owned()]));
+        let joined = Facts { server_config, ..Facts::default() };
+        assert!(
+            covers(&joined, "a.example") && !covers(&joined, "b.example") && covers(&Facts::default(), "b.example")
+        );
+    }
+
+    #[test]
+    fn edge_listens_on_ipv6_if_the_host_has_it() {
+        assert!(gateway(PRIVATE, true, true).contains("[::]:443") && !gateway(PRIVATE, true, false).contains("[::]"));
     }
 }

@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, Ipv6Addr};
 
 /// A description of a host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,6 +33,8 @@ pub(crate) struct Facts {
     pub(crate) firewall: Option<String>,
     /// Each address with its interface.
     pub(crate) addresses: Vec<(String, Ipv4Addr)>,
+    /// A public IPv6 address that its gateway serves or could serve.
+    pub(crate) ipv6: Option<Ipv6Addr>,
     /// The program that listens on each TCP port.
     pub(crate) listeners: BTreeMap<u16, String>,
     /// Whether Ekiden is installed from a Debian package.
@@ -105,6 +107,7 @@ impl Facts {
             ("restricted", _) => self.restricted.extend(value.parse::<u16>()),
             ("firewall", _) => self.firewall = Some(text),
             ("address", _) => self.addresses.extend(rest.parse().map(|address| (first.to_owned(), address))),
+            ("ipv6", _) => self.ipv6 = value.parse().ok(),
             ("listener", _) => self.listeners.extend(first.parse().map(|port: u16| (port, rest.to_owned()))),
             ("packaged", _) => self.is_packaged = true,
             ("binary", _) => self.has_binary = true,

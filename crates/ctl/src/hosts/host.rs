@@ -1,11 +1,11 @@
 //! A host with its connection and its facts.
 
-use super::API_PORT;
 use super::facts::Facts;
 use super::plan::Roles;
 use super::script::{self, Script};
 use super::ssh::Ssh;
 use super::target::Target;
+use super::{API_PORT, config};
 use crate::client::session::Session;
 use crate::error::{Error, Result};
 use crate::text;
@@ -37,7 +37,8 @@ impl Host {
 
     /// Returns the URL at which this machine reaches the API of a server that advertises `address`.
     pub(crate) fn api_url(&self, address: &str) -> String {
-        let external = self.ssh.address.map(|address| address.to_string());
+        let name = self.ssh.name.clone().filter(|name| config::covers(&self.facts, name));
+        let external = name.or_else(|| self.ssh.address.map(|address| address.to_string()));
         format!("https://{}:{API_PORT}", external.as_deref().unwrap_or(address))
     }
 

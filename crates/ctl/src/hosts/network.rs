@@ -5,7 +5,7 @@ use super::host::{Host, on_all};
 use super::script::{self, Script};
 use crate::error::{Error, Kind, Result};
 use ipnet::Ipv4Net;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, Ipv6Addr};
 
 /// The prefixes of interfaces that lead only to a host's own containers or virtual machines.
 const LOCAL_INTERFACES: [&str; 7] = ["docker", "br-", "virbr", "lxcbr", "lxdbr", "cni", "podman"];
@@ -32,6 +32,12 @@ fn candidates(facts: &Facts, external: Option<Ipv4Addr>, network: Option<Ipv4Net
 pub(crate) fn public_address(facts: &Facts, external: Option<Ipv4Addr>) -> Option<Ipv4Addr> {
     let own = candidates(facts, None, None);
     external.into_iter().chain(own).find(|address| !is_private(*address)).or(external)
+}
+
+/// Returns the address for an edge's AAAA record. There is none if IPv6 could bypass the operator's rules for IPv4.
+pub(crate) fn public_ipv6(facts: &Facts) -> Option<Ipv6Addr> {
+    let is_restricted = super::EDGE_PORTS.iter().any(|port| facts.restricted.contains(port));
+    facts.ipv6.filter(|_| !is_restricted && facts.firewall.as_deref() != Some("iptables"))
 }
 
 /// Returns the first of a host's candidates that every peer reaches, and that no peer has itself.
@@ -113,5 +119,11 @@ mod tests {
         assert_eq!(public_address(&behind_nat, Some(ip("198.51.100.9"))), Some(ip("198.51.100.9")));
         assert_eq!(public_address(&behind_nat, Some(ip("10.0.0.5"))), Some(ip("10.0.0.5")));
         assert_eq!(public_address(&cloud_host(), Some(ip("100.100.0.5"))), Some(ip("203.0.113.5")));
+    }
+
+    #[test]
+    fn ipv6_bypasses_no_rule_of_the_operator() {
+        let is_served = |more| public_ipv6(&Facts::debian("a", &format!("ipv6=2001:db8::1\n{more}"))).is_some();
+        assert_eq!(["restricted=8080", "restricted=443", "firewall=iptables"].map(is_served), [true, false, false]);
     }
 }

@@ -189,7 +189,7 @@ pub(crate) async fn add_nodes(session: &mut Session<'_>, plan: &[Assignment<'_>]
 pub(crate) async fn print_dns_records(session: &mut Session<'_>, plan: &[Assignment<'_>]) {
     let edges = plan.iter().filter(|it| it.roles.is_edge);
     let addresses: Vec<Ipv4Addr> =
-        edges.filter_map(|it| network::public_address(&it.host.facts, it.host.ssh.address)).collect();
+        edges.clone().filter_map(|it| network::public_address(&it.host.facts, it.host.ssh.address)).collect();
     if !addresses.is_empty() {
         session.note("create these DNS records, with your own domain or the host names of your apps:");
     }
@@ -197,6 +197,9 @@ pub(crate) async fn print_dns_records(session: &mut Session<'_>, plan: &[Assignm
     for address in addresses {
         session.note(&format!("  *.example.com.  A  {address}"));
         places.extend(super::EDGE_PORTS.map(|port| (address.to_string(), port)));
+    }
+    for address in edges.filter_map(|edge| network::public_ipv6(&edge.host.facts)) {
+        session.note(&format!("  *.example.com.  AAAA  {address}  ; not tested: check that your firewalls allow IPv6"));
     }
     for closed in super::public_ports::closed(&places).await {
         session.note_toned("warning: ", Tone::Busy, &format!("{closed}; {}", super::public_ports::FIX));
@@ -255,8 +258,8 @@ impl<'a> Assignment<'a> {
     /// Adds the calls that write the server's files.
     pub(crate) fn configure_server(&self, script: Script, settings: &ServerSettings) -> Script {
         let Host { ssh, facts } = self.host;
-        let external: Vec<Ipv4Addr> =
-            ssh.address.into_iter().chain(network::public_address(facts, ssh.address)).collect();
+        let mut external = ssh.names();
+        external.extend(network::public_address(facts, ssh.address).map(|address| address.to_string()));
         settings
             .put_files(script)
             .call("configure_server", [config::server(&settings.table, self.location(), &external)])
@@ -267,7 +270,8 @@ impl<'a> Assignment<'a> {
         if !self.host.facts.is_node {
             let (location, target) = (self.location(), self.host.ssh.target.to_string());
             let agent = config::agent(self.name(), &self.address, location.publish_address(), servers, Some(target));
-            let gateway = config::gateway(location, self.roles.is_edge);
+            let gateway =
+                config::gateway(location, self.roles.is_edge, network::public_ipv6(&self.host.facts).is_some());
             script = script.call("configure_node", [&agent, &gateway, config::AGENT_DROP_IN]);
             script = script.call("join_node", [&seed.join_token(&["agent"]).await?, &seed.rpc_address]);
         }

@@ -33,6 +33,8 @@ pub(crate) struct Ssh {
     pub(crate) target: Target,
     /// The host's address as this machine knows it, which may be on none of its interfaces.
     pub(crate) address: Option<Ipv4Addr>,
+    /// Its fully qualified name, if this machine reaches it by one. The address may change, as on EC2.
+    pub(crate) name: Option<String>,
     /// The port on which its SSH server listens.
     pub(crate) port: u16,
     privilege: Privilege,
@@ -46,6 +48,20 @@ pub(crate) struct Ssh {
 impl Ssh {
     /// Connects, and finds out how to become root. `ssh` and `sudo` may prompt the user.
     pub(crate) async fn connect(session: &mut Session<'_>, target: &Target) -> Result<Self> {
+        let mut ssh = Self::locate(session, target).await;
+        let greeting = format!("echo '{OUTPUT_MARKER}'; id -u; echo \"$SSH_CONNECTION\"");
+        let greeting = ssh.read("sh", greeting.as_bytes()).await?;
+        let words: Vec<&str> = greeting.split_whitespace().collect();
+        ssh.address = ssh.address.or_else(|| words.get(3)?.parse().ok());
+        ssh.port = words.get(4).and_then(|port| port.parse().ok()).unwrap_or(ssh.port);
+        if words.first() != Some(&"0") {
+            ssh.use_sudo(session).await?;
+        }
+        Ok(ssh)
+    }
+
+    /// Looks up a host's name and address, without connecting.
+    pub(crate) async fn locate(session: &Session<'_>, target: &Target) -> Self {
         let mut options: Vec<String> = OPTIONS.map(str::to_owned).into();
         if !session.is_interactive() {
             options.push("BatchMode=yes".to_owned());
@@ -60,6 +76,7 @@ impl Ssh {
         let mut ssh = Self {
             target: target.clone(),
             address: None,
+            name: None,
             port: 22,
             privilege: Privilege::Root,
             arguments: options.chain(["-T".to_owned()]).map(OsString::from).collect(),
@@ -67,15 +84,15 @@ impl Ssh {
             dir: session.path("."),
             control,
         };
-        let greeting = format!("echo '{OUTPUT_MARKER}'; id -u; echo \"$SSH_CONNECTION\"");
-        let greeting = ssh.read("sh", greeting.as_bytes()).await?;
-        let words: Vec<&str> = greeting.split_whitespace().collect();
-        ssh.address = ssh.resolve().await.or_else(|| words.get(3)?.parse().ok());
-        ssh.port = words.get(4).and_then(|port| port.parse().ok()).unwrap_or(ssh.port);
-        if words.first() != Some(&"0") {
-            ssh.use_sudo(session).await?;
+        if let Some((name, address)) = ssh.resolve().await {
+            (ssh.name, ssh.address) = (Some(name).filter(|name| is_qualified(name)), Some(address));
         }
-        Ok(ssh)
+        ssh
+    }
+
+    /// Returns the name and the address by which this machine knows the host.
+    pub(crate) fn names(&self) -> Vec<String> {
+        self.name.iter().cloned().chain(self.address.map(|address| address.to_string())).collect()
     }
 
     /// Runs a script and returns its output.
@@ -108,13 +125,13 @@ impl Ssh {
         Err(error.hint(format!("connect as root or as a user who may run sudo; {PASSWORD_VARIABLE} sets its password")))
     }
 
-    /// Returns the address of the host name that the user's SSH configuration gives the target.
-    async fn resolve(&self) -> Option<Ipv4Addr> {
+    /// Returns the host name that the user's SSH configuration gives the target, and its address.
+    async fn resolve(&self) -> Option<(String, Ipv4Addr)> {
         let printed = Command::from(self.command(&["-G"])).stdin(Stdio::null()).output().await.ok()?.stdout;
         let printed = String::from_utf8_lossy(&printed);
         let name = printed.lines().find_map(|line| line.strip_prefix("hostname "))?;
         tokio::net::lookup_host((name.trim(), 0)).await.ok()?.find_map(|address| match address.ip() {
-            IpAddr::V4(address) if !address.is_loopback() => Some(address),
+            IpAddr::V4(address) if !address.is_loopback() => Some((name.trim().to_owned(), address)),
             _ => None,
         })
     }
@@ -190,5 +207,22 @@ impl Drop for Ssh {
         if self.control.as_ref().is_some_and(|dir| dir.path().join("ssh").exists()) {
             let _ = self.command(&["-O", "exit"]).stdin(Stdio::null()).output();
         }
+    }
+}
+
+/// Returns whether a name can be in a certificate, and needs no search domain.
+fn is_qualified(name: &str) -> bool {
+    let is_label = |label: &str| !label.is_empty() && label.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
+    name.contains('.') && name.split('.').all(is_label) && name.parse::<Ipv4Addr>().is_err()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_full_host_names_are_saved() {
+        assert!(is_qualified("vm-1.example"));
+        assert!(!["vm-1", "10.0.0.1", "vm_1.example", "vm.example."].into_iter().any(is_qualified));
     }
 }

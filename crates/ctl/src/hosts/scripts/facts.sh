@@ -20,8 +20,17 @@ facts() {
     for port; do ! is_restricted "$port" "$rules" || echo "restricted=$port"; done
     ! has ip || echo "mtu=$(host_mtu)"
     ! has ip || ip -4 -o address show scope global up | awk '{ sub("/.*", "", $4); print "address=" $2, $4 }'
+    ! has ip || echo "ipv6=$(edge_ipv6)"
     ! has ss || ss -Hltnp | sed -n 's/^[^:]* [^ ]*:\([0-9]*\) .*users:(("\([^"]*\)".*/listener=\1 \2/p'
     ekiden_facts
+}
+
+# Prints a stable, public IPv6 address, if the gateway can serve it and IPv4 on one socket.
+edge_ipv6() {
+    grep -qsx 0 /proc/sys/net/ipv6/bindv6only || return 0
+    ! has_joined agent || [ "$(setting gateway https_listen)" = '[::]:443' ] || return 0
+    ip -6 -o address show scope global up |
+        awk '$2 !~ /^(docker|br-)/ && $4 ~ /^[23]/ && !/temporary|deprecated|tentative/ { sub("/.*", "", $4); print $4; exit }'
 }
 
 docker_facts() {

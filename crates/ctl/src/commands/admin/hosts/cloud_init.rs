@@ -56,7 +56,7 @@ fn installation(packages: &[Package]) -> Option<Script> {
 fn user_data(install: Script, token: &str, servers: &[String]) -> String {
     let roles = Roles { is_server: false, is_edge: false };
     let agent = config::agent("@NAME@", "@ADDRESS@", "@PUBLISH@", servers, None);
-    let gateway = config::gateway(Location { address: "@ADDRESS@", is_on_interface: true }, roles.is_edge);
+    let gateway = config::gateway(Location { address: "@ADDRESS@", is_on_interface: true }, roles.is_edge, false);
     let arguments =
         [token, &agent, &gateway, config::AGENT_DROP_IN].into_iter().chain(servers.iter().map(String::as_str));
     let script = install.call("open_ports", roles.ports().iter().map(u16::to_string)).call("boot_node", arguments);

@@ -121,7 +121,8 @@ impl Retire {
         machine: &Machine,
         host: &Host,
     ) -> Result<()> {
-        let leaving = [host.api_url(&machine.address), format!("https://{}:{API_PORT}", machine.address)];
+        let names = host.ssh.names().into_iter().chain([machine.address.clone()]);
+        let leaving: Vec<String> = names.map(|name| format!("https://{name}:{API_PORT}")).collect();
         let has_other = |pings: Vec<(String, Option<String>)>| {
             pings.iter().any(|(url, error)| error.is_none() && !leaving.contains(url))
         };
