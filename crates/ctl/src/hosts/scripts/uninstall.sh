@@ -3,7 +3,7 @@
 
 # Prints the directories that still have data.
 uninstall() {
-    for unit in ekiden-agent ekiden-gateway ekiden-server; do
+    for unit in ekiden-agent ekiden-gateway ekiden-server ekiden-metadata; do
         ! systemctl cat $unit >/dev/null 2>&1 || quietly systemctl disable --now $unit
     done
     if has ekiden && [ -e /etc/ekiden/gateway.toml ] && has iptables; then

@@ -34,6 +34,9 @@ pub struct Add {
     /// How long the join token in the user data is valid [default: 90d]
     #[arg(long, value_name = "TIME", conflicts_with = "targets", value_parser = wire::time::parse_duration)]
     ttl: Option<Duration>,
+    /// Let containers on those hosts reach the cloud's metadata service, which serves the join token
+    #[arg(long, conflicts_with = "targets")]
+    allow_metadata: bool,
     #[command(flatten)]
     options: NewHostOptions,
     #[command(flatten)]
@@ -53,7 +56,8 @@ impl Add {
         inventory::require_admin(session).await?;
         let inventory = Inventory::fetch(session).await?;
         if self.cloud_init {
-            return cloud_init::print(session, &inventory, &self.access, packages.all(), self.ttl).await;
+            return cloud_init::print(session, &inventory, &self.access, packages.all(), self.ttl, self.allow_metadata)
+                .await;
         }
         let hosts = Host::survey_all(session, &self.targets).await?;
         let machines = inventory.machines();

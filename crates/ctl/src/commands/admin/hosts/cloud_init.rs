@@ -23,11 +23,13 @@ pub(super) async fn print(
     access: &SshOptions,
     packages: &[Package],
     ttl: Option<Duration>,
+    allows_metadata: bool,
 ) -> Result<()> {
     let Some(install) = installation(packages) else {
         return Err(Error::new(Kind::Usage, "new hosts download the package, so --package must be one URL")
             .hint("upload the package where they can reach it, and pass `--package URL --package-sha256 HEX`"));
     };
+    let install = if allows_metadata { install } else { install.then("block_metadata") };
     let mut servers = Vec::new();
     for machine in inventory.machines().iter().filter(|machine| machine.member.is_some()) {
         servers.push(machine.survey(session, access).await.map_err(host::unchanged)?);
@@ -49,7 +51,8 @@ pub(super) async fn print(
 /// Returns the calls that install the only package, if it has a URL.
 fn installation(packages: &[Package]) -> Option<Script> {
     let [package] = packages else { return None };
-    let script = package.download(Script::changing(&[script::PACKAGES, script::FIREWALL, script::NODE]))?;
+    let script =
+        package.download(Script::changing(&[script::PACKAGES, script::FIREWALL, script::METADATA, script::NODE]))?;
     Some(package.install(script.then("install_dependencies")))
 }
 
