@@ -3,6 +3,7 @@
 use super::facts::{Docker, Facts};
 use super::plan::Roles;
 use crate::error::{Error, Kind, Result};
+use std::collections::BTreeSet;
 
 const KERNEL_MIN: (u32, u32) = (5, 6);
 const DOCKER_MIN: (u32, u32) = (20, 10);
@@ -78,7 +79,18 @@ pub(crate) fn repeated_name(hosts: &[&Facts], index: usize) -> Option<String> {
 
 /// Returns a problem if a host has joined another cluster than that of `seed`.
 pub(crate) fn other_cluster(facts: &Facts, seed: Option<&Facts>) -> Option<String> {
-    (facts.has_joined() && !seed.is_some_and(|seed| seed.shares_cluster_with(facts))).then(|| {
+    let is_foreign = |own: &BTreeSet<String>| seed.is_none_or(|seed| seed.certificates.is_disjoint(own));
+    let has_foreign_agent = facts.is_node && is_foreign(&facts.agent_certificates);
+    if facts.is_server && !is_foreign(&facts.certificates) {
+        // A backup of another cluster was restored on its server.
+        return has_foreign_agent.then(|| {
+            "its agent belongs to another cluster than its server; if that cluster is gone, run `systemctl stop \
+             ekiden-agent ekiden-gateway` there, and move /var/lib/ekiden/agent, which holds its volumes, and \
+             /var/lib/ekiden/gateway away"
+                .to_owned()
+        });
+    }
+    (facts.is_server || has_foreign_agent).then(|| {
         let remedy =
             format!("to extend that one, use `ekiden node add`, and to leave it, `ekiden node retire {}`", facts.name);
         format!("it is already in a cluster; {remedy}")
@@ -143,9 +155,15 @@ mod tests {
     #[test]
     fn recognises_clusters_by_their_ca() {
         let seed = Facts::debian("a", "role=server\ncertificate=a\ncertificate=ca");
-        let ours = Facts::debian("b", "role=agent\ncertificate=b\ncertificate=ca");
-        let theirs = Facts::debian("b", "role=agent\ncertificate=b\ncertificate=other");
+        let ours = Facts::debian("b", "role=agent\nagent_certificate=b\nagent_certificate=ca");
+        let theirs = Facts::debian("b", "role=agent\nagent_certificate=b\nagent_certificate=other");
         assert!(other_cluster(&ours, Some(&seed)).is_none() && other_cluster(&Facts::debian("b", ""), None).is_none());
         assert!(other_cluster(&theirs, Some(&seed)).is_some() && other_cluster(&ours, None).is_some());
+    }
+
+    #[test]
+    fn restored_server_does_not_hide_a_foreign_agent() {
+        let host = Facts::debian("a", "role=server\ncertificate=ca\nrole=agent\nagent_certificate=other");
+        assert!(other_cluster(&host, Some(&host)).unwrap().contains("/var/lib/ekiden/gateway"));
     }
 }

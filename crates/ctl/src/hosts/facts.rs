@@ -48,8 +48,9 @@ pub(crate) struct Facts {
     /// Whether its server and its agent have a certificate.
     pub(crate) is_server: bool,
     pub(crate) is_node: bool,
-    /// The fingerprints of those certificates and of their CAs.
+    /// The fingerprints of its server's certificate and CAs, and those of its agent's.
     pub(crate) certificates: BTreeSet<String>,
+    pub(crate) agent_certificates: BTreeSet<String>,
     /// A data directory that has files but no certificate.
     pub(crate) leftover: Option<String>,
     /// The host name or address that its agent or server advertises.
@@ -116,6 +117,7 @@ impl Facts {
             ("role", "server") => self.is_server = true,
             ("role", _) => self.is_node = true,
             ("certificate", _) => drop(self.certificates.insert(text)),
+            ("agent_certificate", _) => drop(self.agent_certificates.insert(text)),
             ("leftover", _) => self.leftover = Some(text),
             ("agent_address", _) => self.advertised = Some(text),
             ("server_address", _) => {
@@ -132,11 +134,6 @@ impl Facts {
     /// Returns whether the host belongs to any cluster.
     pub(crate) const fn has_joined(&self) -> bool {
         self.is_server || self.is_node
-    }
-
-    /// Returns whether both hosts trust the same CA.
-    pub(crate) fn shares_cluster_with(&self, other: &Self) -> bool {
-        !self.certificates.is_disjoint(&other.certificates)
     }
 
     /// Returns whether an address is on one of the host's interfaces.

@@ -1,5 +1,6 @@
 //! Commands that work on hosts over SSH.
 
+mod acme;
 pub(crate) mod add;
 mod cloud_init;
 mod context;

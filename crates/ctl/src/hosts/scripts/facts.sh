@@ -70,7 +70,8 @@ ekiden_facts() {
     for role in server agent; do
         if has_joined $role; then
             echo "role=$role"
-            fingerprints "/var/lib/ekiden/$role/identity/papers.pem"
+            [ $role = server ] && key=certificate || key=agent_certificate
+            fingerprints "$key" "/var/lib/ekiden/$role/identity/papers.pem"
         elif [ -n "$(find /var/lib/ekiden/$role -mindepth 1 -maxdepth 1 ! -name identity 2>/dev/null)" ]; then
             echo "leftover=/var/lib/ekiden/$role"
         fi
@@ -87,10 +88,10 @@ ekiden_facts() {
 # setting ROLE KEY: prints a text value from the top of a configuration file.
 setting() { sed -n "/^\[/q; s/^$2 *= *\"\(.*\)\".*/\1/p" "/etc/ekiden/$1.toml" 2>/dev/null || true; }
 
-# Prints the fingerprint of each certificate in a PEM file.
+# fingerprints KEY FILE: prints the fingerprint of each certificate in a PEM file.
 fingerprints() {
-    awk '/END CERT/ { print body; body = inside = "" } inside { body = body $0 } /BEGIN CERT/ { inside = 1 }' "$1" |
-        while read -r body; do echo "certificate=$(echo "$body" | base64 -d | sha256sum | cut -c 1-32)"; done
+    awk '/END CERT/ { print body; body = inside = "" } inside { body = body $0 } /BEGIN CERT/ { inside = 1 }' "$2" |
+        while read -r body; do echo "$1=$(echo "$body" | base64 -d | sha256sum | cut -c 1-32)"; done
 }
 
 # probe ADDRESS:PORT...: prints the addresses that this host reaches.

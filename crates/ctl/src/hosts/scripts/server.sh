@@ -32,10 +32,9 @@ start_server() {
     check_unit ekiden-server
 }
 
-# add_to_server_config TEXT
-add_to_server_config() {
-    put 640 root:ekiden /etc/ekiden/server.toml "$(cat /etc/ekiden/server.toml)
-$1"
+# reconfigure_server TEXT
+reconfigure_server() {
+    put 640 root:ekiden /etc/ekiden/server.toml "$1"
     quietly systemctl restart ekiden-server
     check_unit ekiden-server
 }

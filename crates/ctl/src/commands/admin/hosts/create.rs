@@ -1,6 +1,6 @@
 //! `ekiden cluster create`.
 
-use super::context;
+use super::{acme, context};
 use crate::client::session::Session;
 use crate::commands::inspect::doctor::Doctor;
 use crate::error::{Error, Kind, Result};
@@ -11,13 +11,13 @@ use crate::hosts::plan::{self, Roles};
 use crate::hosts::script::{self, Script};
 use crate::hosts::setup::{self, Assignment, NewHostOptions, Seed, ServerSettings};
 use crate::hosts::target::Target;
-use crate::hosts::{API_PORT, config};
+use crate::hosts::{API_PORT, checks, config};
 use crate::output::table::Tone;
 use crate::text;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
-use toml::{Table, toml};
+use toml::toml;
 
 /// Install Docker and Ekiden on hosts over SSH, and form a cluster of them.
 #[derive(Clone, Debug, Args)]
@@ -47,9 +47,10 @@ pub struct Create {
 
 const AFTER_HELP: &str = "\
 Every host becomes a node with an edge gateway. With three or more hosts, the first three also run a server; otherwise \
-the first does. The command uses your `ssh` and its configuration. If it fails or you interrupt it, run it again.
+the first does. The command uses your `ssh` and its configuration. If it fails or you interrupt it, run it again. For \
+hosts that already form a cluster, it saves the context again, and sets the address of `--acme-email`.
 
-Example: ekiden cluster create root@a root@b root@c --acme-email ops@example.com";
+Example: ekiden cluster create root@a root@b root@c --acme-email YOUR_ADDRESS";
 
 fn parse_name(text: &str) -> Result<String, String> {
     let is_valid = (1..=63).contains(&text.len())
@@ -77,11 +78,14 @@ impl Create {
         let facts: Vec<&Facts> = hosts.iter().map(|host| &host.facts).collect();
         let names = sorted_names(&facts);
         let first = hosts.iter().find(|host| host.facts.is_server && host.facts.created_from.as_ref() == Some(&names));
+        if let Some(index) = common_server(&facts).filter(|_| first.is_none()) {
+            return self.reconnect(session, &hosts, &hosts[index], &settings).await;
+        }
         let servers = plan::choose_servers(&facts, plan::wanted_servers(hosts.len()));
         let roles: Vec<Roles> = servers.into_iter().map(|is_server| Roles { is_server, is_edge: true }).collect();
         let plan = self.options.assign(session, &hosts, &roles, first, &mut packages).await?;
         context::check_unused(session, &self.name, first.map(|host| &host.facts))?;
-        let lacks_acme = hosts_without(&plan, settings.table.get("acme"))?;
+        let acme_edits = acme::edits(&hosts, &settings)?;
         setup::print_plan(session, &plan, self.dry_run)?;
         if self.dry_run {
             return Ok(());
@@ -92,7 +96,7 @@ impl Create {
         let formed = async {
             setup::install(session, &plan, None).await?;
             self.bootstrap(session, &plan, first, &settings, &names).await?;
-            add_acme(session, &lacks_acme, &settings).await?;
+            acme::apply(session, &acme_edits, &settings).await?;
             let seed = Seed::new(first.host, &first.address);
             for server in plan.iter().filter(|it| it.roles.is_server && it.name() != first.name()) {
                 setup::add_server(session, server, &seed).await?;
@@ -105,15 +109,53 @@ impl Create {
         session.warn_if_context_overridden();
         session.warn_if_token_overridden();
         setup::print_dns_records(session, &plan).await;
-        if self.acme_email.is_none() && acme_of(&first.host.facts).is_none() {
+        if self.acme_email.is_none() && first.host.facts.server_config.as_deref().and_then(acme::section).is_none() {
             session.note("for certificates that browsers trust, run this command again with `--acme-email ADDRESS`");
         }
         session.note("`ekiden cluster settings set` chooses a store for backups of app data, and allows `exec`");
         checked
     }
 
+    /// Saves a context for a cluster whose hosts have changed since it was created.
+    async fn reconnect(
+        &self,
+        session: &mut Session<'_>,
+        hosts: &[Host],
+        seed: &Host,
+        settings: &ServerSettings,
+    ) -> Result<()> {
+        context::check_unused(session, &self.name, Some(&seed.facts))?;
+        let acme_edits = acme::edits(hosts, settings)?;
+        session.note("these hosts already form a cluster, so nothing is installed");
+        if self.dry_run {
+            return if session.is_json() { session.json(&[(); 0]) } else { Ok(()) };
+        }
+        session.confirm(&format!("Save it as the context `{}`, with an admin token?", self.name))?;
+        let servers = hosts.iter().filter(|host| host.facts.is_server);
+        let urls: Vec<String> =
+            servers.map(|host| host.api_url(host.facts.advertised.as_deref().unwrap_or_default())).collect();
+        context::log_in(session, &self.name, &urls, seed).await?;
+        let n_servers = Inventory::fetch(session).await?.members.len();
+        if urls.len() < n_servers {
+            session.warn(&format!(
+                "you named {} of {n_servers} servers; run the command again with all of them",
+                urls.len()
+            ));
+        }
+        acme::apply(session, &acme_edits, settings).await.map_err(host::resumable)?;
+        session.note_toned(
+            "✓ ",
+            Tone::Good,
+            &format!("the context `{}` is selected: {}", self.name, session.servers()),
+        );
+        session.warn_if_context_overridden();
+        session.warn_if_token_overridden();
+        Ok(())
+    }
+
     fn server_settings(&self, session: &Session<'_>) -> Result<ServerSettings> {
         let Some(email) = self.acme_email.as_deref() else { return Ok(ServerSettings::default()) };
+        acme::check_email(email, self.acme_directory.as_deref())?;
         let mut acme = toml! {
             email = email
             accept_terms = true
@@ -168,28 +210,26 @@ fn sorted_names(hosts: &[&Facts]) -> String {
     names.join(" ")
 }
 
-fn acme_of(facts: &Facts) -> Option<toml::Value> {
-    facts.server_config.as_ref()?.parse::<Table>().ok()?.remove("acme")
+/// Returns a server among the hosts, if all of them are nodes of its cluster.
+fn common_server(hosts: &[&Facts]) -> Option<usize> {
+    let index = hosts.iter().position(|facts| facts.is_server)?;
+    hosts
+        .iter()
+        .all(|facts| facts.is_node && checks::other_cluster(facts, Some(hosts[index])).is_none())
+        .then_some(index)
 }
 
-/// Returns the servers of an earlier run that lack the wanted ACME settings. Fails if one has others.
-fn hosts_without<'a>(plan: &'a [Assignment<'a>], wanted: Option<&toml::Value>) -> Result<Vec<&'a Assignment<'a>>> {
-    let Some(wanted) = wanted else { return Ok(Vec::new()) };
-    let servers = || plan.iter().filter(|it| it.host.facts.is_server);
-    if let Some(other) = servers().find(|it| acme_of(&it.host.facts).is_some_and(|found| found != *wanted)) {
-        let what = format!("{} already has other ACME settings; nothing was changed", other.host.ssh.target);
-        return Err(Error::new(Kind::Locked, what).hint("edit [acme] in /etc/ekiden/server.toml on each server"));
-    }
-    Ok(servers().filter(|it| acme_of(&it.host.facts).is_none()).collect())
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-/// Adds the ACME settings to running servers, and restarts one at a time.
-async fn add_acme(session: &mut Session<'_>, servers: &[&Assignment<'_>], settings: &ServerSettings) -> Result<()> {
-    for server in servers {
-        session.note(&format!("enabling ACME on {}", server.name()));
-        let script = settings.put_files(Script::changing(&[script::SERVER]));
-        server.host.ssh.run(&script.call("add_to_server_config", [format!("\n{}", settings.table)])).await?;
-        Inventory::wait(session, |inventory| inventory.server_problem(&server.address)).await?;
+    #[test]
+    fn only_the_hosts_of_one_cluster_restore_a_context() {
+        let server = Facts::debian("a", "role=server\nrole=agent\ncertificate=ca\nagent_certificate=ca");
+        let node = |ca: &str| Facts::debian("b", &format!("role=agent\nagent_certificate={ca}"));
+        assert_eq!(common_server(&[&node("ca"), &server]), Some(1));
+        assert_eq!(common_server(&[&node("ca")]), None);
+        assert_eq!(common_server(&[&server, &node("other")]), None);
+        assert_eq!(common_server(&[&server, &Facts::debian("c", "")]), None);
     }
-    Ok(())
 }
