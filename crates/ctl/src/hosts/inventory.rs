@@ -223,6 +223,27 @@ impl SshOptions {
         parsed.map_err(|why: String| Error::new(Kind::Invalid, why).hint(machine.ssh_hint()))
     }
 
+    /// Connects to a server through which `new` hosts can join. A server without a node has no `ssh` attribute, and its
+    /// address may be private, so the host of the API's URL is tried too, with the login of the new hosts.
+    pub(crate) async fn seed_for(&self, session: &mut Session<'_>, machines: &[Machine], new: &[Host]) -> Result<Host> {
+        let error = match self.any_server(session, machines).await {
+            Err(error) if self.overrides.is_empty() => error,
+            result => return result,
+        };
+        let url = session.server()?.parse::<hyper::Uri>().unwrap_or_default();
+        let api_host = url.host().unwrap_or_default().to_owned();
+        let named = new.iter().find(|host| host.ssh.names().contains(&api_host)).map(|host| host.ssh.target.clone());
+        let unmanaged: Vec<&Machine> =
+            machines.iter().filter(|machine| machine.member.is_some() && !machine.is_managed()).collect();
+        if let Some(target) = named.or_else(|| new.first()?.ssh.target.on(&api_host)).filter(|_| !unmanaged.is_empty())
+            && let Ok(host) = Host::survey(session, &target).await
+            && unmanaged.iter().any(|machine| machine.verify(&host).is_ok())
+        {
+            return Ok(host);
+        }
+        Err(error)
+    }
+
     /// Connects to the first of these servers that responds.
     pub(crate) async fn any_server(&self, session: &mut Session<'_>, machines: &[Machine]) -> Result<Host> {
         let mut result = Err(Error::new(Kind::Unreachable, "no server is running"));

@@ -173,7 +173,14 @@ pub(crate) async fn add_nodes(session: &mut Session<'_>, plan: &[Assignment<'_>]
     for node in plan {
         let name = node.name();
         let problem = |inventory: &Inventory| inventory.node_problem(name).or_else(|| inventory.gateway_problem(name));
-        let inventory = Inventory::wait(session, problem).await?;
+        let inventory = match Inventory::wait(session, problem).await {
+            Ok(inventory) => inventory,
+            // Only the host knows why the servers reject it.
+            Err(error) => {
+                let logs = node.host.ssh.run(&Script::reading(&[script::FACTS]).then("node_logs")).await;
+                return Err(logs.unwrap_or_default().lines().fold(error, Error::detail));
+            }
+        };
         if node.roles.is_edge && inventory.gateway(name).is_some_and(|gateway| gateway.awaits_approval) {
             session.request_empty(Request::put(format!("/v3/gateways/{name}/approval"), "")).await?;
             // The leader now closes the gateway's connection, to send the certificates on a new one.

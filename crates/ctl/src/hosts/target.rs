@@ -17,6 +17,12 @@ impl Target {
         port.chain([self.destination.clone()]).collect()
     }
 
+    /// Returns the same user and port on another host.
+    pub(crate) fn on(&self, host: &str) -> Option<Self> {
+        let user = &self.destination[..self.destination.rfind('@').map_or(0, |at| at + 1)];
+        Some(Self { port: self.port, ..format!("{user}{host}").parse().ok()? })
+    }
+
     /// Returns the command that opens a shell on this host.
     pub(crate) fn command(&self) -> String {
         format!("ssh {}", self.arguments().join(" "))
@@ -72,5 +78,12 @@ mod tests {
         for text in ["", "-oProxyCommand=x", "root@-v", "root@", "a b", "a;b", "$(a)", "a:", "a:70000", "ssh://a"] {
             assert!(text.parse::<Target>().is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn keeps_the_login_on_another_host() {
+        let moved = |text: &str, host| text.parse::<Target>().unwrap().on(host).map(|target| target.to_string());
+        assert_eq!(moved("me@a:2222", "b").as_deref(), Some("me@b:2222"));
+        assert_eq!((moved("a", "b").as_deref(), moved("a", "-v")), (Some("b"), None));
     }
 }

@@ -215,3 +215,13 @@ async fn retire_keeps_the_only_server_that_the_cli_reaches() {
     assert!(seen.contains("the CLI reaches no server but that of a") && seen.contains(":8080 to --url"), "{seen}");
     assert!(hosts.callers("uninstall").is_empty() && !fake.changes().concat().contains("DELETE"));
 }
+
+#[tokio::test]
+async fn add_reaches_a_server_without_a_node_at_the_host_of_its_url() {
+    let hosts = Hosts::new(&[("127.0.0.1", "role=server\nserver_address=a:4800"), ("d", "")]);
+    let seen = hosts.run(cluster_of(&[]).url(), "node add root@d --dry-run").await;
+    assert!(seen.ends_with("-- exit 0\n"), "{seen}");
+    let hosts = Hosts::new(&[("127.0.0.1", "role=server\nserver_address=other:4800"), ("d", "")]);
+    let seen = hosts.run(cluster_of(&[]).url(), "node add root@d --dry-run").await;
+    assert!(seen.contains("pass `--ssh c=USER@HOST`"), "{seen}");
+}

@@ -109,3 +109,7 @@ reaches() {
     case $error in *refused*) return 0 ;; esac
     ip neighbour show "$1" | grep -q REACHABLE || ping -c 1 -W 2 "$1" >/dev/null 2>&1
 }
+
+node_logs() {
+    for unit in ekiden-agent ekiden-gateway; do journalctl --unit $unit --lines 3 --output cat --no-pager; done
+}

@@ -61,7 +61,7 @@ impl Add {
         }
         let hosts = Host::survey_all(session, &self.targets).await?;
         let machines = inventory.machines();
-        let server = self.access.any_server(session, &machines).await.map_err(host::unchanged)?;
+        let server = self.access.seed_for(session, &machines, &hosts).await.map_err(host::unchanged)?;
         let taken = hosts.iter().filter(|host| !host.facts.is_node && inventory.node(&host.facts.name).is_some());
         checks::refuse(taken.map(name_is_taken).collect())?;
         let facts: Vec<&Facts> = hosts.iter().map(|host| &host.facts).collect();
