@@ -304,6 +304,7 @@ mod tests {
             "group scale factor",
             "pod kill instances",
             "node add targets",
+            "node replace target",
             "cluster create targets",
             "cluster migrate marathon",
             "exec command",

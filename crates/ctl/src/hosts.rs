@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `target`, `ssh`, `script` | Running the shell functions in `scripts` on a host, as root |
 //! | `facts`, `host` | What is known about a host |
-//! | `checks`, `warnings`, `network`, `plan`, `config` | The decisions, as pure functions |
+//! | `checks`, `warnings`, `network`, `plan`, `replacement`, `config` | The decisions, as pure functions |
 //! | `catalog`, `package`, `download` | Choosing, fetching and sending the package |
 //! | `setup` | Carrying out a plan |
 //! | `public_ports` | Trying the edges' ports from this machine |
@@ -24,6 +24,7 @@ pub(crate) mod network;
 pub(crate) mod package;
 pub(crate) mod plan;
 pub(crate) mod public_ports;
+pub(crate) mod replacement;
 pub(crate) mod script;
 pub(crate) mod setup;
 pub(crate) mod ssh;

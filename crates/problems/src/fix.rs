@@ -26,6 +26,7 @@ pub enum Action {
         has_volumes: bool,
     },
     RemoveServer(u64),
+    ReplaceNode(NodeId),
     /// A recovery step. Its description has conditions that only the user can confirm, so it has no request.
     Recover {
         command: Option<String>,
@@ -56,6 +57,7 @@ impl Action {
             | Self::RenewCertificate(_)
             | Self::ApproveEdge(_)
             | Self::RemoveGateway(_)
+            | Self::ReplaceNode(_)
             | Self::RemoveServer(_) => false,
         }
     }
@@ -76,6 +78,7 @@ impl Action {
             Self::ApproveEdge(node) => ("approve-edge", format!("ekiden route approve-edge {node}")),
             Self::RemoveGateway(node) => ("remove-gateway", format!("ekiden route remove-gateway {node}")),
             Self::RemoveNode { node, .. } => ("remove-node", format!("ekiden node remove {node}")),
+            Self::ReplaceNode(node) => ("replace-node", format!("ekiden node replace {node} USER@HOST")),
             Self::RemoveServer(id) => ("remove-server", format!("ekiden server remove {id}")),
         };
         (name, Some(command))
@@ -98,6 +101,7 @@ impl Action {
             | Self::ReplaceInstance(_)
             | Self::RemoveGateway(_)
             | Self::RemoveNode { .. }
+            | Self::ReplaceNode(_)
             | Self::RemoveServer(_)
             | Self::Recover { .. } => return None,
         };

@@ -78,16 +78,16 @@ pub(crate) fn named_files(table: &Table) -> Vec<&str> {
     files
 }
 
-/// Returns an agent's file. `ssh` is its host's SSH destination.
+/// Returns an agent's file.
 pub(crate) fn agent(
     name: &str,
     address: &str,
     publish_address: &str,
     servers: &[String],
-    ssh: Option<String>,
+    attributes: impl IntoIterator<Item = (String, String)>,
 ) -> String {
     let servers = servers.to_vec();
-    let attributes: Table = ssh.into_iter().map(|target| (SSH_ATTRIBUTE.to_owned(), target.into())).collect();
+    let attributes: Table = attributes.into_iter().map(|(key, value)| (key, value.into())).collect();
     let table = toml! {
         name = name
         address = address

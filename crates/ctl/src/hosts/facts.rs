@@ -60,6 +60,8 @@ pub(crate) struct Facts {
     pub(crate) server_config: Option<String>,
     /// The names of the hosts of the `cluster create` that bootstrapped the cluster here.
     pub(crate) created_from: Option<String>,
+    /// The node for which `node replace` has set it up.
+    pub(crate) replaces: Option<String>,
     /// Whether snapshots of app data are stored on its own disk.
     pub(crate) has_snapshots: bool,
 }
@@ -126,6 +128,7 @@ impl Facts {
             }
             ("server_config", _) => self.server_config = decode(value),
             ("created_from", _) => self.created_from = Some(text),
+            ("replaces", _) => self.replaces = Some(text),
             ("snapshots", _) => self.has_snapshots = true,
             _ => {}
         }

@@ -49,6 +49,12 @@ pub(crate) async fn format_version(session: &Session<'_>) -> Result<u32> {
     Ok(snapshot_file::unpack(&snapshot).map_err(invalid)?.head.format_version)
 }
 
+/// Returns the name that a lost node had until another agent took it. The cluster then appends the node's ID.
+pub(crate) fn former_name(node: &v3::Node) -> Option<&str> {
+    let (name, id) = node.name.rsplit_once('.')?;
+    (node.status == "lost" && id.len() == 16 && id.bytes().all(|digit| digit.is_ascii_hexdigit())).then_some(name)
+}
+
 impl Inventory {
     pub(crate) async fn fetch(session: &Session<'_>) -> Result<Self> {
         let (members, _) = session.request::<v3::MemberList>(Request::get("/v3/members")).await?;
@@ -72,15 +78,21 @@ impl Inventory {
 
     /// Returns the nodes, and then the servers that run on no node.
     pub(crate) fn machines(&self) -> Vec<Machine> {
+        // A new host may have the address of a lost one.
+        let owns_address = |node: &v3::Node| {
+            let is_taken = || self.nodes.iter().any(|other| other.address == node.address && other.status != "lost");
+            node.status != "lost" || (former_name(node).is_none() && !is_taken())
+        };
         let nodes = self.nodes.iter().map(|node| Machine {
             name: node.name.clone(),
             address: node.address.clone(),
-            member: self.member(&node.address).cloned(),
+            member: self.member(&node.address).filter(|_| owns_address(node)).cloned(),
             node: Some(node.clone()),
             gateway: self.gateway(&node.name).cloned(),
         });
-        let is_dedicated =
-            |member: &&v3::Member| self.nodes.iter().all(|node| node.address != host_of(&member.address));
+        let is_dedicated = |member: &&v3::Member| {
+            self.nodes.iter().all(|node| node.address != host_of(&member.address) || !owns_address(node))
+        };
         let servers = self.members.iter().filter(is_dedicated).map(|member| {
             let address = host_of(&member.address).to_owned();
             Machine { name: address.clone(), address, member: Some(member.clone()), node: None, gateway: None }

@@ -4,7 +4,7 @@ use super::catalog::{Catalog, PackageOptions};
 use super::config::{self, Location};
 use super::facts::{self, Facts};
 use super::host::{Host, on_all, unchanged};
-use super::inventory::{Inventory, Machine};
+use super::inventory::{self, Inventory, Machine};
 use super::package::Package;
 use super::plan::{Roles, Summary};
 use super::script::{self, Script};
@@ -16,6 +16,7 @@ use crate::output::table::{Table, Tone};
 use crate::text;
 use clap::Args;
 use ipnet::Ipv4Net;
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 /// A host with everything that was decided for it.
@@ -24,6 +25,8 @@ pub(crate) struct Assignment<'a> {
     /// The address for traffic within the cluster.
     pub(crate) address: String,
     pub(crate) roles: Roles,
+    /// The attributes of its node, apart from `ssh`.
+    pub(crate) attributes: BTreeMap<String, String>,
     /// What to install, unless Ekiden is installed.
     pub(crate) package: Option<&'a Package>,
 }
@@ -71,7 +74,9 @@ impl NewHostOptions {
             found.extend(checks::repeated_name(&all, index));
             found.extend(checks::other_cluster(&host.facts, seed.map(|seed| &seed.facts)));
             match Self::package_for(&host.facts, packages) {
-                Ok(package) => plan.push(Assignment { host, address: String::new(), roles, package }),
+                Ok(package) => {
+                    plan.push(Assignment { host, address: String::new(), roles, attributes: BTreeMap::new(), package })
+                }
                 Err(problem) => found.push(problem),
             }
             problems.extend(found.into_iter().map(|problem| format!("{}: {problem}", host.ssh.target)));
@@ -165,6 +170,24 @@ pub(crate) async fn add_server(session: &mut Session<'_>, server: &Assignment<'_
     Inventory::wait(session, |inventory| inventory.server_problem(&server.address)).await.map(drop)
 }
 
+/// Removes the server at `address`, and waits until it has left.
+pub(crate) async fn remove_server(session: &Session<'_>, id: u64, address: &str) -> Result<()> {
+    inventory::wait_for(session, async || {
+        match session.request_empty(Request::delete(format!("/v3/members/{id}"))).await {
+            Err(error) if error.kind == Kind::NotFound => Ok(()),
+            result => result,
+        }
+    })
+    .await?;
+    // A leader first hands over, and Raft needs the old server's vote until the removal is applied.
+    Inventory::wait(session, |inventory| {
+        let has_leader = inventory.members.iter().any(|member| member.status == "leading");
+        (inventory.member(address).is_some() || !has_leader).then(|| format!("server {id} has not left the cluster"))
+    })
+    .await
+    .map(drop)
+}
+
 /// Starts the agents and gateways, waits until they are connected, and approves the edges.
 pub(crate) async fn add_nodes(session: &mut Session<'_>, plan: &[Assignment<'_>], seed: &Seed<'_>) -> Result<()> {
     session.note(&format!("starting {}", text::count(plan.len(), "node")));
@@ -219,7 +242,7 @@ impl<'a> Assignment<'a> {
         let roles = Roles { is_server: true, is_edge: machine.is_edge() };
         let problems = checks::problems(&host.facts, roles).into_iter();
         checks::refuse(problems.map(|problem| format!("{}: {problem}", host.ssh.target)).collect())?;
-        Ok(Self { host, address: machine.address.clone(), roles, package: None })
+        Ok(Self { host, address: machine.address.clone(), roles, attributes: BTreeMap::new(), package: None })
     }
 
     pub(crate) fn name(&self) -> &str {
@@ -275,8 +298,9 @@ impl<'a> Assignment<'a> {
     async fn start_node(&self, seed: &Seed<'_>, servers: &[String]) -> Result<()> {
         let mut script = Script::changing(&[script::NODE]);
         if !self.host.facts.is_node {
-            let (location, target) = (self.location(), self.host.ssh.target.to_string());
-            let agent = config::agent(self.name(), &self.address, location.publish_address(), servers, Some(target));
+            let (location, mut attributes) = (self.location(), self.attributes.clone());
+            attributes.insert(config::SSH_ATTRIBUTE.to_owned(), self.host.ssh.target.to_string());
+            let agent = config::agent(self.name(), &self.address, location.publish_address(), servers, attributes);
             let gateway =
                 config::gateway(location, self.roles.is_edge, network::public_ipv6(&self.host.facts).is_some());
             script = script.call("configure_node", [&agent, &gateway, config::AGENT_DROP_IN]);

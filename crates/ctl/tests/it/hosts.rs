@@ -225,3 +225,72 @@ async fn add_reaches_a_server_without_a_node_at_the_host_of_its_url() {
     let seen = hosts.run(cluster_of(&[]).url(), "node add root@d --dry-run").await;
     assert!(seen.contains("pass `--ssh c=USER@HOST`"), "{seen}");
 }
+
+const DISPLACED: &str = "c.00000000000000ab";
+
+/// Returns a cluster whose host `c` is dead, with the responses that its replacement at 10.0.0.2 sees in turn.
+fn replacing(volumes: &Value) -> FakeServer {
+    let voter = wire::v3::MemberState { role: "voter".to_owned(), ..wire::v3::MemberState::default() };
+    let [a, b, new] = [("a", "leading"), ("b", "following"), ("10.0.0.2", "following")]
+        .map(|(name, status)| json!({ "address": format!("{name}:8080"), "status": status, "state": voter }));
+    let dead = json!([a, b, { "address": "c:8080", "id": 3, "status": "unreachable" }]);
+    let (mut lost, mut ready) = (node("c"), node("c"));
+    (lost["status"], ready["address"]) = (json!("lost"), json!("10.0.0.2"));
+    lost["attributes"] = json!({ "rack": "r1", "ssh": "root@c" });
+    let mut fake = FakeServer::new().on("GET /v3/session", 200, json!({ "needsToken": false }));
+    for members in [&dead, &dead, &dead, &json!([a, b]), &json!([a, b, new])] {
+        fake = fake
+            .on("GET /v3/members", 200, json!({ "members": members, "formatVersion": 13 }))
+            .on("GET /v3/nodes", 200, json!({ "nodes": [node("a"), node("b"), lost] }))
+            .on("GET /v3/gateways", 200, json!({ "gateways": [] }));
+    }
+    lost["name"] = json!(DISPLACED);
+    let gateway = wire::v3::Gateway { node: "c".to_owned(), connected: true, ..wire::v3::Gateway::default() };
+    fake.on("GET /v3/nodes", 200, json!({ "nodes": [node("a"), node("b"), ready, lost] }))
+        .on("GET /v3/gateways", 200, json!({ "gateways": [gateway] }))
+        .on(&format!("GET /v3/volumes?node={DISPLACED}"), 200, volumes)
+        .on("GET /v3/replicas?app=%2F", 200, json!({ "services": [] }))
+        .on("GET /v3/replicas?app=/", 200, json!({ "services": [] }))
+        .on("DELETE /v3/members/3", 204, "")
+        .on(&format!("DELETE /v3/nodes/{DISPLACED}"), 204, "")
+}
+
+fn survivor_and_new_host() -> Hosts {
+    Hosts::new(&[("a", "role=server\nrole=agent"), ("d", "")])
+}
+
+#[tokio::test]
+async fn replace_gives_a_new_host_the_name_the_attributes_and_the_server() {
+    let (hosts, fake) = (survivor_and_new_host(), replacing(&json!(wire::v3::VolumeList::default())));
+    let seen = hosts.run(fake.url(), "node replace c root@d").await;
+    assert!(seen.ends_with("c now runs on root@d\n-- exit 0\n"), "{seen}");
+    assert_eq!(fake.changes(), ["DELETE /v3/members/3".to_owned(), format!("DELETE /v3/nodes/{DISPLACED}")]);
+    assert_eq!(hosts.callers("join_server"), ["d"]);
+    let scripts = fs::read_to_string(hosts.dir.path().join("d.scripts")).unwrap();
+    for line in ["name = \"c\"", "rack = \"r1\"", "ssh = \"root@d\""] {
+        assert!(scripts.contains(line), "{line}");
+    }
+}
+
+#[tokio::test]
+async fn replace_keeps_a_node_that_may_have_the_only_copy_of_a_volume() {
+    let volume = wire::v3::StoredVolume { status: "in-use".to_owned(), ..wire::v3::StoredVolume::default() };
+    let list = wire::v3::VolumeList { volumes: vec![volume], ..wire::v3::VolumeList::default() };
+    for (volumes, expected) in [(json!(list), "the lost node stays as c.0"), (json!("unreadable"), "-- exit 1\n")] {
+        let fake = replacing(&volumes);
+        let seen = survivor_and_new_host().run(fake.url(), "node replace c root@d").await;
+        assert!(seen.contains(expected), "{seen}");
+        assert_eq!(fake.changes(), ["DELETE /v3/members/3"]);
+    }
+}
+
+#[tokio::test]
+async fn replace_changes_nothing_for_a_live_node_or_a_failed_installation() {
+    let (hosts, fake) = (survivor_and_new_host(), cluster());
+    let seen = hosts.run(fake.url(), "node replace c root@d").await;
+    assert!(seen.contains("c is running") && hosts.are_unchanged() && fake.changes().is_empty(), "{seen}");
+    hosts.write("d.fails", "install_package");
+    let fake = replacing(&Value::Null);
+    let seen = hosts.run(fake.url(), "node replace c root@d").await;
+    assert!(seen.contains("install_package failed") && fake.changes().is_empty(), "{seen}");
+}

@@ -58,8 +58,13 @@ fn lost(Input { state, .. }: Input<'_>, node: &Node) -> Problem {
         .severity(if is_planned { Severity::Notice } else { Severity::Critical })
         .fix(Fix::manual("start the host and its agent"))
         .fix(Fix::inspect(format!("ekiden explain {id}")));
-    if state.edges().any(|edge| edge == node.description.agent) {
+    // A node gets this suffix when another one takes its name.
+    let is_replaced = id.as_str().ends_with(&format!(".{:016x}", node.description.agent));
+    if !is_replaced && state.edges().any(|edge| edge == node.description.agent) {
         problem = problem.fix(Fix::manual("until it is back, remove its address from your DNS records"));
+    }
+    if !is_replaced {
+        problem = problem.fix(Fix::run("to give its roles to a new host, run", Action::ReplaceNode(id.clone())));
     }
     let removal = Action::RemoveNode { node: id.clone(), has_volumes: !node.reservations.is_empty() };
     problem.fix(Fix::run("if it is gone permanently, run", removal))

@@ -6,5 +6,6 @@ mod cloud_init;
 mod context;
 pub(crate) mod create;
 pub(crate) mod install;
+pub(crate) mod replace;
 pub(crate) mod retire;
 pub(crate) mod upgrade;

@@ -7,7 +7,7 @@ mod list;
 mod remove;
 mod show;
 
-use super::hosts::{add, install, retire};
+use super::hosts::{add, install, replace, retire};
 use super::{breaker, orphan, rebalance};
 use crate::client::session::Session;
 use crate::error::Result;
@@ -25,6 +25,8 @@ pub enum Node {
     Show(show::Show),
     /// Add hosts to the cluster, over SSH
     Add(add::Add),
+    /// Give a new host the name and roles of a lost node, over SSH
+    Replace(replace::Replace),
     /// Move everything off a node, remove it and uninstall Ekiden, over SSH
     Retire(retire::Retire),
     /// Install this binary and its systemd units on this host
@@ -55,6 +57,7 @@ impl Node {
             Self::List(it) => it.run(session).await,
             Self::Show(it) => it.run(session).await,
             Self::Add(it) => it.run(session).await,
+            Self::Replace(it) => it.run(session).await,
             Self::Retire(it) => it.run(session).await,
             Self::Install(_) => install::Install::run().await,
             Self::Drain(it) => it.run(session).await,

@@ -79,7 +79,7 @@ pub(crate) async fn warn_of_last_copies(session: &mut Session<'_>, node: &str) {
     }
 }
 
-async fn stored_on(session: &Session<'_>, node: &str) -> Result<Vec<v3::Image>> {
+pub(crate) async fn stored_on(session: &Session<'_>, node: &str) -> Result<Vec<v3::Image>> {
     // Earlier servers do not have this route.
     let list = session.request_optional::<ImageList>(Request::get("/v3/images")).await?;
     let mut images = list.map(|(list, _)| list.images).unwrap_or_default();

@@ -83,6 +83,9 @@ impl Add {
         for promotion in &promotions {
             session.note(&format!("{} also gets a server, so that the cluster has three", promotion.name()));
         }
+        for warning in machines.iter().filter_map(dead_server) {
+            session.warn(&warning);
+        }
         if self.dry_run {
             return Ok(());
         }
@@ -107,10 +110,20 @@ impl Add {
 fn name_is_taken(Host { ssh, facts }: &Host) -> String {
     let name = &facts.name;
     format!(
-        "{}: the cluster already has a node named {name}; run `hostnamectl set-hostname NAME`, or, if that node is \
-         gone, `ekiden node remove {name}`",
+        "{0}: the cluster already has a node named {name}; run `hostnamectl set-hostname NAME`, or, if that node is \
+         gone, `ekiden node replace {name} {0}`",
         ssh.target
     )
+}
+
+/// Explains why a new host does not take the place of an unreachable server.
+fn dead_server(machine: &Machine) -> Option<String> {
+    let id = machine.member.as_ref().filter(|member| member.state.is_none())?.id?;
+    let remedy = match &machine.node {
+        Some(node) => format!("use `ekiden node replace {} USER@HOST` instead", node.name),
+        None => format!("run `ekiden server remove {id}`, and then this command again"),
+    };
+    Some(format!("server {id} is unreachable, but still counts; if its host is gone, {remedy}"))
 }
 
 /// The servers that a cluster gets along with new hosts.
@@ -170,5 +183,15 @@ mod tests {
         assert_eq!(choose(&["a", "x"], &["a", "b"], &server_only, true), (vec![true], vec!["b".to_owned()]));
         let complete = [Facts::debian("x", "role=server\nrole=agent")];
         assert_eq!(choose(&["a", "b", "x"], &["a", "b", "x"], &complete, true), (vec![true], vec![]));
+    }
+
+    #[test]
+    fn names_the_way_to_replace_a_dead_server() {
+        for (nodes, expected) in [(&["a", "b"][..], "node replace b"), (&["a"], "server remove 2")] {
+            let mut inventory = Inventory::of(&["a", "b"], nodes);
+            inventory.members[1].state = None;
+            let found: Vec<String> = inventory.machines().iter().filter_map(dead_server).collect();
+            assert!(matches!(&found[..], [only] if only.contains(expected)), "{found:?}");
+        }
     }
 }

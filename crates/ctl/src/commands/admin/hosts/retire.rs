@@ -35,7 +35,7 @@ const AFTER_HELP: &str = "\
 Instances and volumes, including retained ones, move to other nodes. \
 If the host runs a server, another node gets one first. Docker stays \
 installed, and old volumes, snapshots and backups stay on the host. If the command fails or you interrupt \
-it, run it again. For a host that is gone, use `ekiden node remove`.";
+it, run it again. For a host that is gone, use `ekiden node replace` or `ekiden node remove`.";
 
 impl Retire {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -44,7 +44,10 @@ impl Retire {
         let machine = inventory.machine(&self.name)?;
         let successor = successor(&inventory, &machine)?;
         let host = Host::survey(session, &self.access.target(&machine)?).await.map_err(|error| {
-            host::unchanged(error).detail(format!("if the host is gone, run `ekiden node remove {}`", self.name))
+            host::unchanged(error).detail(format!(
+                "if the host is gone, run `ekiden node replace {0} USER@HOST` or `ekiden node remove {0}`",
+                self.name
+            ))
         })?;
         // An interrupted run may have uninstalled it.
         if machine.is_ready() || !machine.is_empty() || !machine.matches(&host.facts) {
@@ -96,21 +99,7 @@ impl Retire {
         session.note(&format!("removing the server of {}", machine.name));
         let inventory = Inventory::wait(session, |inventory| inventory.other_server_problem(&machine.address)).await?;
         self.switch_servers(session, &inventory, machine, host).await?;
-        inventory::wait_for(session, async || {
-            match session.request_empty(Request::delete(format!("/v3/members/{id}"))).await {
-                Err(error) if error.kind == Kind::NotFound => Ok(()),
-                result => result,
-            }
-        })
-        .await?;
-        // A leader first hands over, and Raft needs the old server's vote until the removal is applied.
-        Inventory::wait(session, |inventory| {
-            let is_listed = inventory.member(&machine.address).is_some();
-            let has_leader = inventory.members.iter().any(|member| member.status == "leading");
-            (is_listed || !has_leader).then(|| format!("server {id} has not left the cluster"))
-        })
-        .await
-        .map(drop)
+        setup::remove_server(session, id, &machine.address).await
     }
 
     /// Makes the session independent of the host's server, whichever run has added the others.
@@ -174,7 +163,7 @@ fn successor(inventory: &Inventory, machine: &Machine) -> Result<Option<Machine>
     }
     if !machine.is_ready() && !machine.is_empty() {
         return Err(Error::new(Kind::Locked, format!("{name} is not running, so its instances cannot move"))
-            .hint(format!("start its agent; if the host is gone, run `ekiden node remove {name}`")));
+            .hint(format!("start its agent; if the host is gone, run `ekiden node replace {name} USER@HOST` or `ekiden node remove {name}`")));
     }
     let others: Vec<Machine> = inventory.machines().into_iter().filter(|other| other.name != *name).collect();
     if machine.is_edge() && !others.iter().any(Machine::is_edge) {

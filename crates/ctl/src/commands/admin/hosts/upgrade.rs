@@ -131,6 +131,7 @@ impl Upgrade {
 fn order(inventory: &Inventory, names: &[String]) -> Result<Vec<Machine>> {
     names.iter().try_for_each(|name| inventory.machine(name).map(drop))?;
     let mut machines = inventory.machines();
+    machines.retain(|machine| machine.node.as_ref().and_then(inventory::former_name).is_none());
     machines.retain(|machine| names.is_empty() || names.contains(&machine.name));
     machines
         .sort_by_key(|machine| (machine.member.is_none(), problem(inventory, machine).is_none(), machine.is_leader()));

@@ -7,6 +7,7 @@ use crate::commands::apps::image;
 use crate::commands::apps::volume::notice;
 use crate::commands::change;
 use crate::error::{Kind, Result};
+use crate::hosts::inventory::{Inventory, former_name};
 use crate::text;
 use clap::Args;
 
@@ -23,6 +24,7 @@ impl Remove {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         notice::node_removal(session, &self.id).await;
         image::warn_of_last_copies(session, &self.id).await;
+        self.warn_of_roles(session).await;
         session.confirm(&format!("Remove {} and everything that was on it?", self.id))?;
         let reported = session.request_empty(Request::delete(super::path(&self.id))).await;
         reported.map_err(|err| match err.kind {
@@ -37,5 +39,22 @@ impl Remove {
         let steps = session.checked("which apps now lack their data", steps).unwrap_or_default();
         recovery::print(session, &steps);
         change::done(session, "forgotten")
+    }
+
+    async fn warn_of_roles(&self, session: &mut Session<'_>) {
+        let name = &self.id;
+        let inventory = Inventory::fetch(session).await;
+        let Ok(machine) = session.checked("its other roles", inventory).unwrap_or_default().machine(name) else {
+            return;
+        };
+        if let Some(id) = machine.member.as_ref().and_then(|member| member.id) {
+            session.warn(&format!(
+                "its server counts until you run `ekiden server remove {id}`; to give all its roles to a new host, use \
+                 `ekiden node replace {name} USER@HOST` instead"
+            ));
+        }
+        if machine.is_edge() && machine.node.as_ref().and_then(former_name).is_none() {
+            session.warn(&format!("{name} is an edge; remove its address from your DNS records or load balancer"));
+        }
     }
 }
