@@ -1,5 +1,6 @@
 # Prometheus configuration with static targets. Copy it and alerts.yml to /etc/prometheus, and replace the addresses with
 # your own. To discover targets through Consul, use consul.yml instead.
+# `ekiden cluster prometheus` prints such a file for your cluster.
 #
 # Keep the job names: alerts.yml and the dashboards in deploy/grafana depend on them.
 

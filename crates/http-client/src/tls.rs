@@ -15,6 +15,7 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::fmt::{self, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::sync::Arc;
@@ -140,6 +141,21 @@ pub fn client_config(trust: &Trust, is_secure: bool) -> Result<ClientConfig, Str
         .with_custom_certificate_verifier(Arc::new(servers))
         .with_no_client_auth();
     Ok(config)
+}
+
+/// Returns the certificate with this fingerprint as DER, from the chain of a server that it verifies.
+///
+/// # Errors
+///
+/// The server is unreachable without a proxy, or is not trusted.
+pub async fn pinned_certificate(host: &str, port: u16, pinned: &Fingerprint) -> io::Result<Vec<u8>> {
+    let config = client_config(&Trust::Pinned(pinned.clone()), true).map_err(io::Error::other)?;
+    let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
+    let plain = tokio::net::TcpStream::connect((host, port)).await?;
+    let stream = tokio_rustls::TlsConnector::from(Arc::new(config)).connect(name, plain).await?;
+    let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
+    let found = chain.iter().find(|certificate| Fingerprint::of(certificate) == *pinned);
+    found.map(|certificate| certificate.to_vec()).ok_or_else(|| io::ErrorKind::NotFound.into())
 }
 
 /// Returns the system's usable CA certificates as DER, for a client that builds its own TLS settings.

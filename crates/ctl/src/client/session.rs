@@ -11,7 +11,7 @@ use crate::output::{self, Output};
 use crate::platform::RawMode;
 use crate::{Color, Global, text};
 use bytes::Bytes;
-use http_client::tls::Fingerprint;
+use http_client::tls::{Fingerprint, Trust};
 use hyper::body::Incoming;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -110,6 +110,11 @@ impl<'a> Session<'a> {
     /// Reads the context again before the next request.
     pub(crate) fn reconnect(&mut self) {
         self.remote.take();
+    }
+
+    /// Returns how the servers' certificates are verified.
+    pub(crate) fn trust(&self) -> Result<Trust> {
+        Ok(self.selector.resolve(&*self.io.var, &self.contexts())?.trust())
     }
 
     /// Returns the value of `--url`.

@@ -8,6 +8,7 @@ pub(crate) mod migrate;
 pub(crate) mod node;
 pub(crate) mod notification;
 pub(crate) mod orphan;
+mod prometheus;
 pub(crate) mod rebalance;
 pub(crate) mod server;
 pub(crate) mod settings;

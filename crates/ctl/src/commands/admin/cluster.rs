@@ -1,7 +1,7 @@
 //! `ekiden cluster`.
 
 use super::hosts::{create, upgrade};
-use super::{leader, migrate, settings, snapshot};
+use super::{leader, migrate, prometheus, settings, snapshot};
 use crate::client::session::Session;
 use crate::commands::inspect::{doctor, events, runbook};
 use crate::error::Result;
@@ -29,6 +29,8 @@ pub enum Cluster {
     Snapshot(snapshot::Snapshot),
     /// Migrate apps and pods from Marathon
     Migrate(migrate::Migrate),
+    /// Print a Prometheus configuration for this cluster
+    Prometheus(prometheus::Prometheus),
     /// Print the runbook for an alert
     Runbook(runbook::Runbook),
 }
@@ -44,6 +46,7 @@ impl Cluster {
             Self::Settings(it) => it.run(session).await,
             Self::Snapshot(it) => it.run(session).await,
             Self::Migrate(it) => it.run(session).await,
+            Self::Prometheus(it) => it.run(session).await,
             Self::Runbook(it) => it.run(session),
         }
     }
