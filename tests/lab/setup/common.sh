@@ -38,10 +38,13 @@ expect_nodes() {
 
 nodes() { cat "$work/nodes"; }
 
-# Ignores the free disk space, which is that of this machine, and the advice to back up the example's cache.
+# Ignores the free disk space, which is that of this machine, the advice on the example's backups, and the notice of
+# the restarts that the steps cause, which lasts for 15 minutes.
 is_healthy() {
+    local others='map(select(.status != "well" and .check != "disks" and .check != "data"
+        and .code != "volume-disk-nearly-full" and .code != "app-restarting"))'
     local problems
-    problems=$(query '.[] | select(.status != "well" and .check != "disks" and .check != "data")' cluster doctor) && [ -z "$problems" ] && return
+    problems=$(query "$others" cluster doctor) && [ "$problems" = '[]' ] && return
     ekiden cluster doctor
     return 1
 }
