@@ -249,7 +249,6 @@ fn replacing(volumes: &Value) -> FakeServer {
     fake.on("GET /v3/nodes", 200, json!({ "nodes": [node("a"), node("b"), ready, lost] }))
         .on("GET /v3/gateways", 200, json!({ "gateways": [gateway] }))
         .on(&format!("GET /v3/volumes?node={DISPLACED}"), 200, volumes)
-        .on("GET /v3/replicas?app=%2F", 200, json!({ "services": [] }))
         .on("GET /v3/replicas?app=/", 200, json!({ "services": [] }))
         .on("DELETE /v3/members/3", 204, "")
         .on(&format!("DELETE /v3/nodes/{DISPLACED}"), 204, "")

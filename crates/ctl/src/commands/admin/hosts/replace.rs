@@ -51,7 +51,7 @@ Example: ekiden node replace c root@d";
 impl Replace {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let name = &self.name;
-        let packages = self.options.package.read(session)?;
+        let mut packages = self.options.package.read(session)?;
         inventory::require_admin(session).await?;
         let inventory = Inventory::fetch(session).await?;
         inventory.machine(name).map_err(|error| error.detail("if you have removed it, use `ekiden node add`"))?;
@@ -61,7 +61,7 @@ impl Replace {
         let mut others = inventory.machines();
         others.retain(|machine| machine.name != *name);
         let server = self.access.seed_for(session, &others, &hosts).await.map_err(host::unchanged)?;
-        let mut plan = self.options.assign(&hosts, &[replacement.roles], Some(&server), &packages).await?;
+        let mut plan = self.options.assign(session, &hosts, &[replacement.roles], Some(&server), &mut packages).await?;
         plan[0].attributes.clone_from(&replacement.attributes);
         let format_version = inventory::format_version(session).await?;
         plan[0].check_installed(format_version).await.map_err(host::unchanged)?;
