@@ -1,12 +1,12 @@
 //! TLS with no configuration, using the cluster's own CA, through any server.
 
 use crate::harness::cluster::{Cluster, text};
-use crate::harness::ekiden::{ekiden, run_cli};
+use crate::harness::ekiden::{ekiden, run_cli, run_cli_in};
 use crate::harness::process::{free_ports, run, stdout_of};
 use crate::harness::wait::print_measurement;
 use crate::harness::world::World;
 use crate::harness::{Tool, docker, eventually, have, http, seconds, web};
-use crate::tokens::prometheus_scrapes;
+use crate::tokens::prometheus_reaches;
 use serde_json::{Value, json};
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
@@ -15,11 +15,12 @@ use std::time::Duration;
 
 #[test]
 fn clients_with_ca_use_tls_with_any_server() {
-    if !have(&[Tool::Docker, Tool::Curl, Tool::Python, Tool::Prometheus]) {
+    if !have(&[Tool::Docker, Tool::Curl, Tool::Python, Tool::Prometheus, Tool::Promtool]) {
         return;
     }
     let mut world = World::<3>::start_on(own_address());
-    world.agent("node-1", "node-1", "");
+    let [agent_port, closed_port] = free_ports().map(|port| port.to_string());
+    world.agent("node-1", "node-1", &format!("listen = '127.0.0.1:{agent_port}'"));
     let members = world.servers.each_ref().map(|it| it.cluster);
 
     let (fingerprint, ca) = ca(&world, 1, &[]);
@@ -61,8 +62,20 @@ fn clients_with_ca_use_tls_with_any_server() {
     let output = run("/usr/bin/env", &[&trusts, &python, &script, &url, &ci, "ekiden-demo:1"]);
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 
-    let way = format!("scheme: https\n  tls_config: {{ ca_file: {ca} }}");
-    prometheus_scrapes(&world, &members, &make("prometheus", "viewer", "/"), &way);
+    // The second run finds the files of the first.
+    let admin = world.scratch.write("admin", &root).display().to_string();
+    let [servers_only, config] = [closed_port, agent_port].map(|port| {
+        let access = ["--token-file", &admin, "--url", &url, "--ca-fingerprint", &fingerprint];
+        let args = [&["cluster", "prometheus", "--agent-port", &port][..], &access].concat();
+        let printed = run_cli_in(&follower, &world.scratch.path(""), &args);
+        assert_eq!(printed.code, 0, "{}", printed.err);
+        printed.out
+    });
+    assert!(!servers_only.contains("ekiden-agents") && !config.contains("ekiden-gateways"), "{servers_only}{config}");
+    let saved = world.scratch.write("prometheus.yml", &config).display().to_string();
+    let checked = run(Tool::Promtool.path(), &["check", "config", &saved]);
+    assert!(checked.status.success(), "{checked:?}");
+    prometheus_reaches(&world, &config.replace("15s", "1s"), 4);
 
     let file = world.scratch.write("token", ci).display().to_string();
     let who = ["whoami", "--token-file", &file, "--url", &url];

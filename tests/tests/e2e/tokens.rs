@@ -53,7 +53,7 @@ fn token_grants_its_scope_on_any_server_until_revoked() {
     let output = run(Tool::Python.path(), &[&script.display().to_string(), &url, &ci, "ekiden-demo:1"]);
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 
-    prometheus_scrapes(&world, &members, &make("prometheus", "viewer", "/"), "scheme: http");
+    prometheus_scrapes(&world, &members, &make("prometheus", "viewer", "/"));
 
     let file = world.scratch.write("token", ci.clone()).display().to_string();
     let said = run_cli(&follower, &["whoami", "--token-file", &file]);
@@ -74,16 +74,21 @@ fn token_grants_its_scope_on_any_server_until_revoked() {
 }
 
 /// Asserts that Prometheus scrapes every server with a token from a file.
-pub(crate) fn prometheus_scrapes(world: &World<3>, members: &[Cluster; 3], token: &str, way: &str) {
+fn prometheus_scrapes(world: &World<3>, members: &[Cluster; 3], token: &str) {
     let file = world.scratch.write("metrics-token", token);
     let targets: Vec<_> = members.iter().map(|it| format!("'{}'", it.http)).collect();
     let config = format!(
         "scrape_configs:\n- job_name: ekiden\n  scrape_interval: 1s\n  metrics_path: /metrics/prometheus\n  \
-         bearer_token_file: {}\n  {way}\n  static_configs:\n  - targets: [{}]\n",
+         bearer_token_file: {}\n  static_configs:\n  - targets: [{}]\n",
         file.display(),
         targets.join(", ")
     );
-    let config = world.scratch.write("prometheus.yml", config);
+    prometheus_reaches(world, &config, 3);
+}
+
+/// Runs Prometheus with this configuration until that many targets are up.
+pub(crate) fn prometheus_reaches(world: &World<3>, config: &str, n_targets: usize) {
+    let (config, n_targets) = (world.scratch.write("prometheus.yml", config), n_targets.to_string());
     let [port] = free_ports();
     let address = SocketAddr::from(([127, 0, 0, 1], port));
     let args = [
@@ -94,10 +99,10 @@ pub(crate) fn prometheus_scrapes(world: &World<3>, members: &[Cluster; 3], token
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
     let log = world.scratch.path("prometheus.log");
     let mut prometheus = Process::start("prometheus", &Tool::Prometheus.path(), &args, &log);
-    eventually("Prometheus scrapes every server", seconds(30), || {
+    eventually("Prometheus scrapes every target", seconds(30), || {
         prometheus.check();
         let response = http::get(address, "/api/v1/query?query=sum(up)").map_err(|it| it.to_string())?.json();
-        if response["data"]["result"][0]["value"][1] == "3" { Ok(()) } else { Err(response.to_string()) }
+        if response["data"]["result"][0]["value"][1] == n_targets { Ok(()) } else { Err(response.to_string()) }
     });
     prometheus.kill_hard();
 }
