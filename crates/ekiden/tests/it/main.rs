@@ -9,6 +9,7 @@ mod dev;
 mod enrollment;
 mod folders;
 mod gateway;
+mod install_script;
 mod package;
 mod released;
 mod shell;
