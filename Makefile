@@ -1,7 +1,7 @@
 # Development commands. Each target installs its prerequisites first.
 
 .DEFAULT_GOAL := help
-.PHONY: help demo clean-demo tools build test test-all three-hosts chaos disaster replicas problems quiet-hour replica-bench images image-bench init-test failover node-loss gateway services engine earlier upgrade lint rustdoc client-check fmt release deb deb-test ssh-setup bench sim fuzz ui screenshots
+.PHONY: help demo clean-demo tools build test test-all three-hosts chaos disaster replicas problems quiet-hour replica-bench images image-bench init-test failover node-loss gateway services engine earlier upgrade lint rustdoc client-check fmt release release-test cargo-install deb deb-test ssh-setup bench sim fuzz ui screenshots
 
 # The directory into which scripts/setup installs test tools.
 TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ekiden/bin
@@ -25,6 +25,9 @@ SEED ?= 1
 MINUTES ?= 5
 ROUNDS ?= 10
 SUITE ?= forky
+ARCHITECTURES ?= amd64 arm64
+# OPTIMIZE=0 leaves the Rust code of a release build unoptimized, to test the packaging in a fraction of the time.
+RELEASE_FLAGS = $(if $(filter 0,$(OPTIMIZE)),COMPRESSION=none RUSTFLAGS="-Copt-level=0 -Cdebuginfo=0 -Cdebug-assertions=off -Ccodegen-units=16")
 
 help: ## Show this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 22
@@ -40,7 +43,7 @@ clean-demo: ## Remove the demo app, stop Ekiden and delete its data
 	rm -rf .demo
 
 tools: ## Install everything that CI needs, and build the database images
-	scripts/setup $(sort $(TESTED_WITH) $(THREE_HOSTS_TESTED_WITH)) lint deny
+	scripts/setup $(sort $(TESTED_WITH) $(THREE_HOSTS_TESTED_WITH)) lint deny actionlint
 	scripts/with-docker scripts/stack-images
 
 build: ## Build the web UI, the binary and the tests
@@ -161,17 +164,27 @@ client-check: ## Check that the CLI compiles for macOS and Windows
 fmt: ## Format the Rust sources
 	cargo fmt --all
 
-release: ## Build the binary, debug symbols, Debian package, container image, SBOM and checksums in target/dist
-	scripts/setup build package
+release: ## Build the binaries, Debian packages, images and install.sh in target/dist: make release DOWNLOAD_URL=URL ARCHITECTURES="amd64 arm64"
+	scripts/setup build package release
 	scripts/ui
-	scripts/release
-	scripts/dist
+	$(RELEASE_FLAGS) scripts/release $(ARCHITECTURES)
+	$(RELEASE_FLAGS) scripts/dist
 
-deb: ## Build the Debian package, target/dist/ekiden_VERSION-COMMIT_ARCH.deb
-	scripts/setup build package
-	scripts/ui
-	scripts/release
-	scripts/deb
+release-test cargo-install: OPTIMIZE ?= 0
+release-test: release ## Build an unoptimized release, and deploy an app with each binary, under qemu-user if necessary
+	scripts/setup docker curl
+	scripts/with-docker scripts/demo-image
+	scripts/with-docker tests/release/check
+
+cargo-install: ## Install the last commit with cargo install --git, and check that the binary has the web UI and deploys an app
+	scripts/setup build package docker curl node
+	scripts/with-docker scripts/demo-image
+	$(RELEASE_FLAGS) cargo install --git "file://$(CURDIR)" --rev "$$(git rev-parse HEAD)" ekiden --locked --force \
+		--root target/cargo-install --target-dir target/cargo-install/build
+	scripts/with-docker tests/release/smoke target/cargo-install/bin/ekiden
+
+deb: ## Build the Debian package for this machine, target/dist/ekiden_VERSION-COMMIT_ARCH.deb
+	$(MAKE) release ARCHITECTURES="$$(dpkg --print-architecture)"
 
 deb-test: build ## Install, use, upgrade and purge a debug package on a clean Debian with systemd (needs root)
 	scripts/setup build package machine

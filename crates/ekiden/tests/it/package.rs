@@ -26,7 +26,7 @@ fn dir(name: &str) -> PathBuf {
 #[test]
 fn package_is_complete_and_reproducible() {
     let has = |program: &str| Command::new(program).arg("--version").stdout(Stdio::null()).status().is_ok();
-    if !["dpkg-shlibdeps", "objcopy", "python3"].into_iter().all(has) {
+    if !["dpkg-deb", "objcopy", "python3"].into_iter().all(has) {
         test_skip::skip("the packaging tools are not installed: run scripts/setup package");
         return;
     }
