@@ -36,7 +36,7 @@ impl Check for Availability {
             if state.is_unreachable(instance) || !state.assignment(instance).stop {
                 self.given_up.insert(id);
             } else if is_healthy(state, app, instance) && app.is_ready(instance) && !is_canary(state, instance) {
-                let (left, minimum) = (serving(state, app).count() as u64, minimum(app));
+                let (left, minimum) = (serving(state, app).count() as u64, minimum(state, app));
                 if left < minimum {
                     return Err(format!("{}: healthy {id} is stopped, leaving {left} of at least {minimum}", app.id));
                 }
@@ -59,9 +59,13 @@ fn is_canary(state: &State, instance: &Instance) -> bool {
     state.app(&instance.app).is_some_and(|app| state.running_canary(app).is_some() && instance.run == app.current.run)
 }
 
-fn minimum(app: &App) -> u64 {
+fn minimum(state: &State, app: &App) -> u64 {
+    // During a canary, the old version keeps its own size. A count in the new definition applies afterwards.
+    let canary = state.running_canary(app).filter(|canary| app.is_rolling_out() && !canary.is_scaled);
+    let baseline = canary.and_then(|canary| app.versions.get(&canary.baseline));
+    let size = baseline.map_or_else(|| n_desired(app), |baseline| app.instance_count_of(baseline));
     let share_ppm = target_version(app).map_or(0, |target| target.spec.policy.upgrade.min_health_ppm);
-    (u64::from(n_desired(app)) * u64::from(share_ppm.max(1))).div_ceil(1_000_000)
+    (u64::from(size) * u64::from(share_ppm.max(1))).div_ceil(1_000_000)
 }
 
 fn serving<'a>(state: &'a State, app: &'a App) -> impl Iterator<Item = &'a Instance> {
