@@ -7,6 +7,7 @@ mod auth;
 mod bind_mounts;
 mod check_output;
 mod convert;
+mod credential_helper;
 mod env_defaults;
 mod error;
 mod events;

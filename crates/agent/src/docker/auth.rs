@@ -1,17 +1,22 @@
 //! Registry credentials in the `config.json` format of `docker login`.
 
+use super::credential_helper::Helper;
 use base64::Engine;
 use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use bollard::auth::DockerCredentials;
 use model::{DOCKER_HUB, Plaintext, registry_of};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
+use std::time::Duration;
 
 /// Docker's names for its own registry, in image references and in `config.json`.
 const HUB_HOSTS: [&str; 3] = [DOCKER_HUB, "index.docker.io", "registry-1.docker.io"];
+
+/// The name under which `docker login` gives Docker Hub's credentials to a helper.
+const HUB_SERVER: &str = "https://index.docker.io/v1/";
 
 /// The standard alphabet (RFC 4648 §4). Padding is optional, because both forms occur.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
@@ -22,9 +27,12 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 );
 
 #[derive(Debug, Default, Deserialize)]
-#[serde(default)]
+#[serde(default, rename_all = "camelCase")]
 struct File {
     auths: BTreeMap<String, Entry>,
+    cred_helpers: Option<BTreeMap<String, String>>,
+    /// The helper for the registries that `cred_helpers` omits.
+    creds_store: Option<String>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -37,43 +45,93 @@ struct Entry {
     registrytoken: Option<String>,
 }
 
-/// Returns the credentials for an image's registry, from the app's secret or else the node's file.
-pub(super) fn credentials(login: Option<&Plaintext>, file: Option<&Path>, image: &str) -> Option<DockerCredentials> {
-    let own = || find(login?.expose(), &"a secret", image);
-    own().or_else(|| find(&std::fs::read(file?).ok()?, &file?.display(), image))
+/// Where the credentials for a registry come from.
+#[derive(Default, Serialize)]
+pub(super) struct Source {
+    helper: Option<Helper>,
+    /// Used if no helper provides any.
+    stored: Option<DockerCredentials>,
 }
 
-fn find(text: &[u8], place: &dyn fmt::Display, image: &str) -> Option<DockerCredentials> {
-    match serde_json::from_slice::<File>(text) {
-        Ok(known) => known.find(registry_of(image)),
-        Err(error) => {
-            // Do not log the error itself: it may quote the credentials.
-            let (line, column) = (error.line(), error.column());
-            tracing::warn!(%place, line, column, "cannot read registry credentials: not a valid Docker config.json");
-            None
+impl Source {
+    /// Looks for an image's registry in the app's secret, and then in the node's file. A helper runs as root, so only
+    /// the node's file can name one.
+    pub(super) fn find(login: Option<&Plaintext>, file: Option<&Path>, image: &str) -> Self {
+        let registry = registry_of(image);
+        let own = login.and_then(|secret| File::parse(secret.expose(), &"a secret").find(registry));
+        if own.is_some() {
+            return Self { helper: None, stored: own };
+        }
+        let node = file.and_then(|path| Some(File::parse(&std::fs::read(path).ok()?, &path.display())));
+        node.map(|node| Self { helper: node.helper(registry), stored: node.find(registry) }).unwrap_or_default()
+    }
+
+    /// Returns the credentials, and a note to append if the request fails. A helper that fails or exceeds `limit` does
+    /// not prevent the request, because the image may be public.
+    pub(super) async fn credentials(self, limit: Duration) -> (Option<DockerCredentials>, String) {
+        let Some(helper) = self.helper else { return (self.stored, String::new()) };
+        match helper.get(limit).await {
+            Ok(credentials) => (Some(credentials), String::new()),
+            Err(error) => (self.stored, format!("; the node's credential helper {} {error}", helper.program)),
         }
     }
 }
 
-/// Returns a hint for a registry error if the app's secret lists the registry without credentials.
-pub(super) fn advice(login: Option<&Plaintext>, image: &str) -> &'static str {
-    let file = login.and_then(|it| serde_json::from_slice::<File>(it.expose()).ok()).unwrap_or_default();
+/// Returns whether the daemon's error message reports a registry's rate limit.
+pub(super) fn is_rate_limit(message: &str) -> bool {
+    let message = message.to_ascii_lowercase();
+    ["toomanyrequests", "too many requests", "http 429", "pull rate limit"].iter().any(|sign| message.contains(sign))
+}
+
+/// Returns a hint to append to a registry's error, if other credentials would help.
+pub(super) fn advice(login: Option<&Plaintext>, image: &str, error: &str) -> &'static str {
+    let file = login.and_then(|secret| serde_json::from_slice::<File>(secret.expose()).ok()).unwrap_or_default();
     let registry = registry_of(image);
-    if file.entries(registry).next().is_some() && file.find(registry).is_none() {
+    let lacks_credentials = file.find(registry).is_none();
+    if lacks_credentials && file.entries(registry).next().is_some() {
         "; the app's Docker config secret has no credentials for this registry, because `docker login` put them in a \
          credential store: set the secret to a config.json whose `auths` entry has a `username` and a `password`"
+    } else if lacks_credentials && file.helper_entry(registry).is_some() {
+        "; a secret's `credHelpers` are ignored: name the helper in each node's Docker config.json"
+    } else if HUB_HOSTS.contains(&registry) && is_rate_limit(error) {
+        "; Docker Hub limits pulls and tag lookups: put a login in the secret `docker-config`, or set \
+         `registry-mirrors` in each node's daemon.json"
     } else {
         ""
     }
 }
 
+/// Returns whether a key of `config.json`, which may be a URL, names this registry.
+fn names_registry(key: &str, registry: &str) -> bool {
+    let key = key.trim_start_matches("https://").trim_start_matches("http://");
+    let host = key.split('/').next().unwrap_or(key);
+    host == registry || (HUB_HOSTS.contains(&registry) && HUB_HOSTS.contains(&host))
+}
+
 impl File {
-    fn entries<'a>(&'a self, registry: &'a str) -> impl Iterator<Item = (&'a String, &'a Entry)> {
-        self.auths.iter().filter(move |(key, _)| {
-            let key = key.trim_start_matches("https://").trim_start_matches("http://");
-            let host = key.split('/').next().unwrap_or(key);
-            host == registry || (HUB_HOSTS.contains(&registry) && HUB_HOSTS.contains(&host))
+    /// An invalid file counts as empty.
+    fn parse(text: &[u8], place: &dyn fmt::Display) -> Self {
+        serde_json::from_slice(text).unwrap_or_else(|error| {
+            // Do not log the error itself: it may quote the credentials.
+            let (line, column) = (error.line(), error.column());
+            tracing::warn!(%place, line, column, "cannot read registry credentials: not a valid Docker config.json");
+            Self::default()
         })
+    }
+
+    fn helper_entry(&self, registry: &str) -> Option<&String> {
+        self.cred_helpers.iter().flatten().find_map(|(key, name)| names_registry(key, registry).then_some(name))
+    }
+
+    /// As in Docker, an empty name in `credHelpers` exempts a registry from `credsStore`.
+    fn helper(&self, registry: &str) -> Option<Helper> {
+        let name = self.helper_entry(registry).or(self.creds_store.as_ref()).filter(|name| !name.is_empty())?;
+        let server = if HUB_HOSTS.contains(&registry) { HUB_SERVER } else { registry };
+        Some(Helper { program: format!("docker-credential-{name}"), server: server.to_owned() })
+    }
+
+    fn entries<'a>(&'a self, registry: &'a str) -> impl Iterator<Item = (&'a String, &'a Entry)> {
+        self.auths.iter().filter(move |(key, _)| names_registry(key, registry))
     }
 
     fn find(&self, registry: &str) -> Option<DockerCredentials> {
@@ -107,6 +165,49 @@ impl Entry {
 mod tests {
     use super::*;
 
+    fn credentials(login: Option<&Plaintext>, file: Option<&Path>, image: &str) -> Option<DockerCredentials> {
+        Source::find(login, file, image).stored
+    }
+
+    fn on_node(config: &str, login: Option<&Plaintext>, image: &str) -> Source {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, config).unwrap();
+        Source::find(login, Some(file.path()), image)
+    }
+
+    #[test]
+    fn only_the_nodes_file_names_helpers() {
+        let config = r#"{"credHelpers": {"r.example": "cloud", "plain.example": ""}, "credsStore": "pass"}"#;
+        let helper = |program: &str, server: &str| Some(Helper { program: program.into(), server: server.into() });
+        assert_eq!(on_node(config, None, "r.example/web").helper, helper("docker-credential-cloud", "r.example"));
+        assert_eq!(on_node(config, None, "busybox").helper, helper("docker-credential-pass", HUB_SERVER));
+        assert_eq!(on_node(config, None, "plain.example/web").helper, None);
+
+        let secret = Plaintext::new(config.as_bytes().to_vec());
+        assert_eq!(on_node("{}", Some(&secret), "r.example/web").helper, None);
+        assert_eq!(on_node("{}", Some(&secret), "busybox").helper, None);
+        assert!(advice(Some(&secret), "r.example/web", "denied").contains("`credHelpers` are ignored"));
+
+        let own = Plaintext::new(*br#"{"auths": {"r.example": {"username": "own", "password": "y"}}}"#);
+        assert_eq!(on_node(config, Some(&own), "r.example/web").helper, None, "the app's credentials come first");
+    }
+
+    #[tokio::test]
+    async fn a_missing_helper_is_named_and_stored_credentials_still_apply() {
+        let config = r#"{"auths": {"r.example": {"username": "node", "password": "x"}}, "credsStore": "absent"}"#;
+        let (found, note) = on_node(config, None, "r.example/web").credentials(Duration::from_mins(1)).await;
+        assert_eq!(found.unwrap().username.as_deref(), Some("node"));
+        assert!(note.contains("docker-credential-absent cannot be run"), "{note}");
+    }
+
+    #[test]
+    fn docker_hubs_rate_limit_gets_advice() {
+        let limited = "toomanyrequests: You have reached your pull rate limit";
+        assert!(advice(None, "postgres:17", limited).contains("`registry-mirrors`"));
+        assert_eq!(advice(None, "r.example/web", limited), "");
+        assert_eq!(advice(None, "postgres:17", "manifest unknown"), "");
+    }
+
     #[test]
     fn empty_entries_do_not_shadow_credentials() {
         let dir = tempfile::tempdir().unwrap();
@@ -119,8 +220,8 @@ mod tests {
             let found = credentials(Some(&login), Some(&file), "r.example/web").unwrap();
             assert_eq!(found.username.as_deref(), Some("node"), "{entry}");
             assert_eq!(credentials(Some(&login), None, "r.example/web"), None, "{entry}");
-            assert!(advice(Some(&login), "r.example/web").contains("credential store"), "{entry}");
-            assert_eq!(advice(Some(&login), "other.example/web"), "");
+            assert!(advice(Some(&login), "r.example/web", "denied").contains("credential store"), "{entry}");
+            assert_eq!(advice(Some(&login), "other.example/web", "denied"), "");
         }
     }
 

@@ -3,7 +3,6 @@
 use super::ledger::Ledger;
 use super::{Error, WRITE_DEADLINE, auth, uploaded};
 use crate::uploads::Uploads;
-use bollard::auth::DockerCredentials;
 use bollard::query_parameters::{CreateImageOptions, ListImagesOptions};
 use futures::StreamExt;
 use futures::future::{BoxFuture, FutureExt, Shared};
@@ -20,9 +19,12 @@ const IDLE_DEADLINE: Duration = Duration::from_mins(2);
 /// The overall time limit of a pull.
 const DEADLINE: Duration = Duration::from_mins(30);
 
+/// How long a credential helper may take before a pull.
+const HELPER_DEADLINE: Duration = Duration::from_secs(30);
+
 type Pull = Shared<BoxFuture<'static, Result<(), Error>>>;
 
-/// An image's name and the serialized credentials. A pull with other credentials may have another result.
+/// An image's name and the serialized source of credentials. A pull with other credentials may have another result.
 type PullKey = (String, String);
 
 /// The pulls in progress.
@@ -53,27 +55,31 @@ impl Images {
                 found => return found,
             }
         }
-        let credentials = if is_local { None } else { auth::credentials(login, self.credentials.as_deref(), image) };
-        let key = (image.to_owned(), serde_json::json!(credentials).to_string());
+        let source = if is_local {
+            auth::Source::default()
+        } else {
+            auth::Source::find(login, self.credentials.as_deref(), image)
+        };
+        let key = (image.to_owned(), serde_json::json!(source).to_string());
         let pull = {
             let mut under_way = self.in_progress.lock().unwrap_or_else(PoisonError::into_inner);
-            under_way.entry(key.clone()).or_insert_with(|| self.begin(client, key, credentials)).clone()
+            under_way.entry(key.clone()).or_insert_with(|| self.begin(client, key, source)).clone()
         };
         pull.await.map_err(|error| match error {
             Error::Refused { status, message } if !is_local => {
-                Error::Refused { status, message: message + auth::advice(login, image) }
+                Error::Refused { status, message: format!("{message}{}", auth::advice(login, image, &message)) }
             }
             other => other,
         })
     }
 
-    fn begin(&self, client: bollard::Docker, key: PullKey, credentials: Option<DockerCredentials>) -> Pull {
+    fn begin(&self, client: bollard::Docker, key: PullKey, source: auth::Source) -> Pull {
         let (under_way, ledger) = (Arc::clone(&self.in_progress), self.ledger.clone());
         let uploads = self.uploads.get().filter(|_| is_uploaded_image(&key.0)).cloned();
         let task = tokio::spawn(async move {
             let fetching = match &uploads {
                 Some(uploads) => uploaded::load(&client, uploads, &key.0).boxed(),
-                None => fetch(&client, credentials, &key.0).boxed(),
+                None => fetch(&client, source, &key.0).boxed(),
             };
             let result = timeout(DEADLINE, fetch_and_record(&client, fetching, &key.0, &ledger)).await;
             under_way.lock().unwrap_or_else(PoisonError::into_inner).remove(&key);
@@ -119,16 +125,17 @@ async fn fetch_and_record(
     Ok(())
 }
 
-async fn fetch(client: &bollard::Docker, credentials: Option<DockerCredentials>, image: &str) -> Result<(), Error> {
+async fn fetch(client: &bollard::Docker, source: auth::Source, image: &str) -> Result<(), Error> {
     // Without a tag, Docker would pull all tags.
     let has_tag = image.contains('@') || image.rsplit('/').next().is_some_and(|it| it.contains(':'));
     let tag = (!has_tag).then(|| "latest".to_owned());
     let options = CreateImageOptions { from_image: Some(image.to_owned()), tag, ..CreateImageOptions::default() };
+    let (credentials, note) = source.credentials(HELPER_DEADLINE).await;
     let mut steps = std::pin::pin!(client.create_image(Some(options), None, credentials));
     loop {
         match timeout(IDLE_DEADLINE, steps.next()).await {
             Ok(Some(Ok(_))) => {}
-            Ok(Some(Err(error))) => return Err(pull_error(error, image)),
+            Ok(Some(Err(error))) => return Err(pull_error(error, image, &note)),
             Ok(None) => return Ok(()),
             Err(_) => return Err(pull_timeout(image, IDLE_DEADLINE)),
         }
@@ -137,7 +144,7 @@ async fn fetch(client: &bollard::Docker, credentials: Option<DockerCredentials>,
 
 /// Classifies a failed pull. If the daemon responded, errors such as `connection refused` and `context deadline
 /// exceeded` are about the registry and must be reported.
-fn pull_error(error: bollard::errors::Error, image: &str) -> Error {
+fn pull_error(error: bollard::errors::Error, image: &str, note: &str) -> Error {
     let answered = match error {
         bollard::errors::Error::DockerResponseServerError { status_code, message }
             if status_code != 503 && !message.contains("shutting down") =>
@@ -148,7 +155,7 @@ fn pull_error(error: bollard::errors::Error, image: &str) -> Error {
     };
     match answered {
         Error::Refused { status, message } => {
-            Error::Refused { status, message: format!("cannot pull image {image}: {message}") }
+            Error::Refused { status, message: format!("cannot pull image {image}: {message}{note}") }
         }
         away @ Error::Unavailable(_) => away,
     }
@@ -186,7 +193,7 @@ mod tests {
     fn distinguishes_registry_outage_from_daemon_outage() {
         let response = |status_code, message: &str| {
             let message = message.to_owned();
-            pull_error(bollard::errors::Error::DockerResponseServerError { status_code, message }, "r:9/a:1")
+            pull_error(bollard::errors::Error::DockerResponseServerError { status_code, message }, "r:9/a:1", "")
         };
         for (status, message) in [
             (404, "pull access denied for a"),

@@ -48,7 +48,7 @@ enum Failure {
 fn classify(status: u16, message: &str) -> Failure {
     let message = message.to_ascii_lowercase();
     let has = |words: &[&str]| words.iter().any(|it| message.contains(it));
-    if status == 429 || has(&["toomanyrequests", "too many requests", "status: 50", "http 429"]) {
+    if status == 429 || auth::is_rate_limit(&message) || has(&["status: 50"]) {
         Failure::Temporary
     } else if matches!(status, 401 | 403) || has(&["unauthorized", "denied", "no basic auth credentials"]) {
         Failure::Denied
@@ -84,7 +84,9 @@ impl Docker {
             // Docker Hub denies access to repositories that do not exist, and the containerd image store gives local builds
             // a digest too.
             Err((Failure::Denied, _)) if local.is_some() && !image.contains('/') => ImageResponse::End,
-            Err((_, reason)) => ImageResponse::Unresolved { reason: reason + auth::advice(login, image) },
+            Err((_, reason)) => {
+                ImageResponse::Unresolved { reason: format!("{reason}{}", auth::advice(login, image, &reason)) }
+            }
         }
     }
 
@@ -99,8 +101,10 @@ impl Docker {
             return Err((Failure::Other, format!("{registry} timed out less than a minute ago")));
         }
         let client = self.client().map_err(|it| (Failure::Other, it.to_string()))?;
-        let credentials = auth::credentials(login, self.inner.place.credentials.as_deref(), image);
+        let source = auth::Source::find(login, self.inner.place.credentials.as_deref(), image);
         let attempts = async {
+            // A hung helper must leave time for the registry.
+            let (credentials, note) = source.credentials(limit / 2).await;
             let mut pauses = RETRY_AFTER.into_iter();
             loop {
                 let (failure, message) = match client.inspect_registry_image(image, credentials.clone()).await {
@@ -112,7 +116,7 @@ impl Docker {
                 };
                 match pauses.next().filter(|_| failure == Failure::Temporary) {
                     Some(pause) => sleep(pause).await,
-                    None => return Err((failure, message)),
+                    None => return Err((failure, format!("{message}{note}"))),
                 }
             }
         };
