@@ -101,7 +101,8 @@ impl Checker {
         self.checks = self.checks.wrapping_add(1);
         self.failures = if result.is_ok() { 0 } else { self.failures.saturating_add(1) };
         let names = result.err().filter(|_| self.failures >= FAILURES_MIN);
-        let docker = listing.ok().and_then(|listing| self.docker_problem(&listing));
+        let docker =
+            listing.ok().and_then(|listing| self.docker_problem(listing.has_docker_rules(redirect::nft_tables)));
         names.into_iter().chain(docker).collect()
     }
 
@@ -166,12 +167,12 @@ impl Checker {
     }
 
     /// Only Docker can restore its own rules. A daemon that never had any may be configured not to use iptables.
-    fn docker_problem(&mut self, listing: &Listing) -> Option<String> {
-        self.had_docker_rules |= listing.has_docker_rules();
+    fn docker_problem(&mut self, has_rules: bool) -> Option<String> {
+        self.had_docker_rules |= has_rules;
         let problem = "Docker's firewall rules were removed; containers have lost outside access and the isolation \
                        between bridges: run `systemctl restart docker` on the node, after draining it unless Docker \
                        has live-restore";
-        (self.had_docker_rules && !listing.has_docker_rules()).then(|| problem.to_owned())
+        (self.had_docker_rules && !has_rules).then(|| problem.to_owned())
     }
 }
 
@@ -193,9 +194,8 @@ mod tests {
 
     #[test]
     fn reports_dockers_rules_only_while_they_are_lost() {
-        let (mut checker, without) = (Checker::default(), Listing::default());
-        let with = Listing { nat: "-N DOCKER\n".to_owned(), ..Listing::default() };
-        let reported = [&without, &with, &without, &with].map(|listing| checker.docker_problem(listing).is_some());
+        let mut checker = Checker::default();
+        let reported = [false, true, false, true].map(|has_rules| checker.docker_problem(has_rules).is_some());
         assert_eq!(reported, [false, false, true, false]);
     }
 }

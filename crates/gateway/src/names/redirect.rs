@@ -137,6 +137,12 @@ pub(super) fn list() -> io::Result<Listing> {
     Ok(Listing { nat: table("nat")?, filter: table("filter")? })
 }
 
+/// Returns the output of `nft list tables`, or nothing on a host without `nft`.
+pub(super) fn nft_tables() -> String {
+    let output = Command::new("nft").env("PATH", search_path()).args(["list", "tables"]).output();
+    output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default()
+}
+
 fn restore(input: &str) -> io::Result<()> {
     run("iptables-restore", &["--noflush"], input).map(drop)
 }

@@ -75,8 +75,10 @@ impl Listing {
         }
     }
 
-    pub(super) fn has_docker_rules(&self) -> bool {
+    /// Docker's nftables backend has a table of its own, which only the output of `nft list tables` shows.
+    pub(super) fn has_docker_rules(&self, nft_tables: impl FnOnce() -> String) -> bool {
         self.nat.lines().any(|line| line == "-N DOCKER")
+            || nft_tables().lines().any(|line| line == "table ip docker-bridges")
     }
 
     /// Returns the input that replaces a range's rules, in one transaction per table.
@@ -159,6 +161,14 @@ mod tests {
         ] {
             assert_eq!(found.condition(range, REDIRECT), expect, "{found:?}");
         }
+    }
+
+    #[test]
+    fn finds_dockers_rules_in_either_backend() {
+        let (iptables, empty) = (Listing { nat: "-N DOCKER\n".to_owned(), ..Listing::default() }, Listing::default());
+        assert!(iptables.has_docker_rules(|| unreachable!("nft is not needed")));
+        assert!(empty.has_docker_rules(|| "table ip nat\ntable ip docker-bridges\n".to_owned()));
+        assert!(!empty.has_docker_rules(|| "table ip nat\ntable inet filter\n".to_owned()));
     }
 
     #[test]
