@@ -40,6 +40,7 @@ pub(super) async fn upload(session: &mut Session<'_>, app: &str, variants: &Arc<
     let UploadReply::Missing(missing) = next_reply(&mut receiver, REPLY_TIMEOUT).await.map_err(failed)? else {
         return Err(failed(UNEXPECTED.to_owned()));
     };
+    let blobs = locate(app, variants, &missing)?;
     let layers: BTreeSet<&String> = variants.iter().flat_map(SavedImage::layer_digests).collect();
     let n_missing = missing.iter().filter(|digest| layers.contains(digest)).count();
     let mut sent_bytes = 0;
@@ -47,7 +48,7 @@ pub(super) async fn upload(session: &mut Session<'_>, app: &str, variants: &Arc<
         biased;
         // The server's reply explains a failure better than the closed connection does.
         reply = next_reply(&mut receiver, Duration::MAX) => Some(reply),
-        sent = send_blobs(session, &mut sender, variants, &missing, &mut sent_bytes) => sent.err().map(Err),
+        sent = send_blobs(session, &mut sender, variants, &blobs, &mut sent_bytes) => sent.err().map(Err),
     };
     let reply = match early_reply {
         Some(reply) => reply,
@@ -65,21 +66,34 @@ pub(super) async fn upload(session: &mut Session<'_>, app: &str, variants: &Arc<
 const UNEXPECTED: &str = "the server sent an unexpected message";
 const LOST: &str = "the connection to the server was lost";
 
+/// Returns each digest with the index of a variant that has its blob. A retry would not bring back one that is absent.
+fn locate<'a>(app: &str, variants: &[SavedImage], digests: &'a [String]) -> Result<Vec<(&'a str, usize)>> {
+    let mut blobs = Vec::new();
+    for digest in digests {
+        let Some(variant) = variants.iter().position(|variant| variant.has(digest)) else {
+            let what = format!("cannot upload the image of {app}: `docker save` left out the layer {digest}");
+            return Err(Error::new(Kind::Unexpected, what)
+                .detail("some versions of Docker's containerd image store omit layers that images share")
+                .hint("upgrade Docker and pull the base image again, or build with its classic image store"));
+        };
+        blobs.push((digest.as_str(), variant));
+    }
+    Ok(blobs)
+}
+
 async fn send_blobs(
     session: &mut Session<'_>,
     sender: &mut (impl Sink<Message> + Unpin),
     variants: &Arc<[SavedImage]>,
-    digests: &[String],
+    blobs: &[(&str, usize)],
     sent_bytes: &mut u64,
 ) -> Result<(), String> {
     let mut reported_at = Instant::now();
-    for digest in digests {
+    for &(digest, variant) in blobs {
         let (chunks, mut compressed) = mpsc::channel(CHUNKS_WAITING);
-        let (variants, wanted) = (Arc::clone(variants), digest.clone());
+        let (variants, wanted) = (Arc::clone(variants), digest.to_owned());
         let compressing = tokio::task::spawn_blocking(move || {
-            let variant = variants.iter().find(|variant| variant.has(&wanted));
-            let variant = variant.ok_or_else(|| io::Error::other("`docker save` left it out"))?;
-            variant.compress(&wanted, BufWriter::with_capacity(CHUNK_BYTES, Chunks(chunks)))
+            variants[variant].compress(&wanted, BufWriter::with_capacity(CHUNK_BYTES, Chunks(chunks)))
         });
         while let Some(chunk) = compressed.recv().await {
             *sent_bytes += chunk.len() as u64;
@@ -131,5 +145,30 @@ impl Write for Chunks {
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_omitted_layer_fails_permanently_and_only_if_the_cluster_needs_it() {
+        let mut archive = tar::Builder::new(tempfile::tempfile().unwrap());
+        for (path, content) in [
+            ("manifest.json", r#"[{"Config": "config", "Layers": ["blobs/base", "blobs/top"]}]"#),
+            ("config", r#"{"rootfs": {"diff_ids": ["base", "top"]}}"#),
+            ("blobs/top", "files"),
+        ] {
+            let mut header = tar::Header::new_gnu();
+            header.set_size(content.len() as u64);
+            archive.append_data(&mut header, path, content.as_bytes()).unwrap();
+        }
+        let variants = [SavedImage::read(archive.into_inner().unwrap()).unwrap()];
+        let digests = ["top", "base"].map(str::to_owned);
+        assert_eq!(locate("/web", &variants, &digests[..1]).unwrap(), [("top", 0)]);
+        let error = locate("/web", &variants, &digests).unwrap_err();
+        assert_eq!(error.kind, Kind::Unexpected);
+        assert!(error.message.contains("left out the layer base"), "{error:?}");
     }
 }
