@@ -147,7 +147,7 @@ mod tests {
         let text = help("ekiden dev --help");
         let (common, _) = text.split_once("\nGateway:\n").unwrap();
         assert!(common.contains("--data-dir") && common.matches("\n      --").count() <= 5, "{text}");
-        assert!(text.contains("\nCluster settings:\n") && text.contains("\nCertificates:\n"), "{text}");
+        assert!(text.contains("\nDeployments:\n") && text.contains("\nCertificates:\n"), "{text}");
     }
 
     #[test]

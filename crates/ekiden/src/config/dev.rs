@@ -30,10 +30,10 @@ pub(crate) struct DevArgs {
     #[arg(long, env = "EKIDEN_DATA_DIR", value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
     /// Store data snapshots in this directory or at s3://BUCKET/PREFIX [default: in the data directory]
-    #[arg(long, env = "EKIDEN_SNAPSHOT_STORE", value_name = "STORE", help_heading = "Snapshots")]
+    #[arg(long, env = "EKIDEN_SNAPSHOT_STORE", value_name = "STORE", help_heading = "Volumes")]
     pub(crate) snapshot_store: Option<String>,
     /// Encrypt volume snapshots with the key in this file [default: a generated key, or none with --snapshot-store]
-    #[arg(long, env = "EKIDEN_SNAPSHOT_KEY_FILE", value_name = "FILE", help_heading = "Snapshots")]
+    #[arg(long, env = "EKIDEN_SNAPSHOT_KEY_FILE", value_name = "FILE", help_heading = "Volumes")]
     pub(crate) snapshot_key_file: Option<PathBuf>,
     /// Register healthy instances with this Consul agent, such as http://127.0.0.1:8500
     #[arg(long, env = "EKIDEN_CONSUL", value_name = "URL", help_heading = "Node")]
@@ -105,8 +105,8 @@ pub(crate) struct DevArgs {
     /// The networks that files may be fetched from: public, private or any [default: public]
     #[arg(long, alias = "fetch-reach", env = variable("EKIDEN_FETCH_ALLOWED_NETWORKS"), value_name = "NETWORKS", help_heading = "Host access for apps")]
     pub(crate) fetch_allowed_networks: Option<String>,
-    /// Cluster-wide settings
-    #[command(flatten, next_help_heading = "Cluster settings")]
+    /// The keys of a server's `[settings]`, which bring their own headings
+    #[command(flatten)]
     pub(crate) settings: SettingsArgs,
     /// Automatic certificates for names outside localhost
     #[command(flatten, next_help_heading = "Certificates")]

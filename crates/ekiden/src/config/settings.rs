@@ -12,64 +12,76 @@ use std::collections::BTreeSet;
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct SettingsArgs {
     /// Fail a deployment that makes no progress for this long; 0s disables [default: 10m]
-    #[arg(long, env = "EKIDEN_DEPLOYMENT_DEADLINE", value_name = "TIME")]
+    #[arg(long, env = "EKIDEN_DEPLOYMENT_DEADLINE", value_name = "TIME", help_heading = "Deployments")]
     pub(crate) deployment_deadline: Option<String>,
     /// How long a new instance must stay healthy and ready before it counts [default: 5s]
-    #[arg(long, alias = "min-live", env = variable("EKIDEN_MIN_HEALTHY_TIME"), value_name = "TIME")]
+    #[arg(long, alias = "min-live", env = variable("EKIDEN_MIN_HEALTHY_TIME"), value_name = "TIME", help_heading = "Deployments")]
     #[serde(alias = "min_live")]
     pub(crate) min_healthy_time: Option<String>,
     /// Deregister an instance from service discovery after this many consecutive health check failures [default: 2]
-    #[arg(long, alias = "leave-after", env = variable("EKIDEN_DEREGISTER_AFTER_FAILURES"), value_name = "N")]
+    #[arg(long, alias = "leave-after", env = variable("EKIDEN_DEREGISTER_AFTER_FAILURES"), value_name = "N", help_heading = "Service discovery")]
     #[serde(alias = "leave_after")]
     pub(crate) deregister_after_failures: Option<u32>,
     /// Roll back failed deployments [default: false]
-    #[arg(long, env = "EKIDEN_DEPLOYMENT_ROLLBACK", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
+    #[arg(long, env = "EKIDEN_DEPLOYMENT_ROLLBACK", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL", help_heading = "Deployments")]
     pub(crate) deployment_rollback: Option<bool>,
     /// Pin an app to the version that a failed deployment rolls back to [default: false]
-    #[arg(long, env = "EKIDEN_DEPLOYMENT_PIN", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
+    #[arg(long, env = "EKIDEN_DEPLOYMENT_PIN", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL", help_heading = "Deployments")]
     pub(crate) deployment_pin: Option<bool>,
     /// Replace instances even if only labels, constraints, health checks or other policy changed, as Marathon does
     /// [default: false]
-    #[arg(long, env = "EKIDEN_RESTART_ON_POLICY_CHANGE", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
+    #[arg(long, env = "EKIDEN_RESTART_ON_POLICY_CHANGE", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL", help_heading = "Deployments")]
     pub(crate) restart_on_policy_change: Option<bool>,
     /// Replace an instance that is not running this long after its last status update; 0s disables [default: 5m]
-    #[arg(long, env = "EKIDEN_LAUNCH_TIMEOUT", value_name = "TIME")]
+    #[arg(long, env = "EKIDEN_LAUNCH_TIMEOUT", value_name = "TIME", help_heading = "Deployments")]
     pub(crate) launch_timeout: Option<String>,
     /// The maximum number of concurrent deployments [default: 100]
-    #[arg(long, env = "EKIDEN_MAX_DEPLOYMENTS", value_name = "N")]
+    #[arg(long, env = "EKIDEN_MAX_DEPLOYMENTS", value_name = "N", help_heading = "Deployments")]
     pub(crate) max_deployments: Option<u32>,
     /// The image for apps that have a command but no container; if unset, such apps are rejected
-    #[arg(long, env = "EKIDEN_COMMAND_IMAGE", value_name = "IMAGE")]
+    #[arg(long, env = "EKIDEN_COMMAND_IMAGE", value_name = "IMAGE", help_heading = "Marathon compatibility")]
     pub(crate) command_image: Option<String>,
     /// A role that apps may use or accept, limited to nodes whose `role` attribute names it; repeatable or
     /// comma-separated
-    #[arg(long = "role", env = "EKIDEN_ROLES", value_delimiter = ',', value_name = "NAME")]
+    #[arg(
+        long = "role",
+        env = "EKIDEN_ROLES",
+        value_delimiter = ',',
+        value_name = "NAME",
+        help_heading = "Marathon compatibility"
+    )]
     pub(crate) roles: Option<Vec<String>>,
     /// The range of automatically assigned service ports [default: 10000-19999]
-    #[arg(long, env = "EKIDEN_SERVICE_PORTS", value_name = "FIRST-LAST")]
+    #[arg(long, env = "EKIDEN_SERVICE_PORTS", value_name = "FIRST-LAST", help_heading = "Marathon compatibility")]
     pub(crate) service_ports: Option<String>,
     /// Reject an app whose Consul service name is used by another app, instead of only warning [default: false]
-    #[arg(long, env = "EKIDEN_UNIQUE_SERVICES", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
+    #[arg(long, env = "EKIDEN_UNIQUE_SERVICES", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL", help_heading = "Service discovery")]
     pub(crate) unique_services: Option<bool>,
     /// Make updates wait until new instances are registered in Consul [default: true]
-    #[arg(long, env = "EKIDEN_WAIT_FOR_CONSUL", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
+    #[arg(long, env = "EKIDEN_WAIT_FOR_CONSUL", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL", help_heading = "Service discovery")]
     pub(crate) wait_for_consul: Option<bool>,
     /// Expand `${service.NAME}` to a Consul name even if the nodes have gateways [default: false]
-    #[arg(long, env = "EKIDEN_CONSUL_REFERENCES", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
+    #[arg(long, env = "EKIDEN_CONSUL_REFERENCES", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL", help_heading = "Service discovery")]
     pub(crate) consul_references: Option<bool>,
     /// Keep the volumes of removed apps and replaced volumes for this time; 0s destroys them immediately [default: 7d]
-    #[arg(long, env = "EKIDEN_VOLUME_RETENTION", value_name = "TIME")]
+    #[arg(long, env = "EKIDEN_VOLUME_RETENTION", value_name = "TIME", help_heading = "Volumes")]
     pub(crate) volume_retention: Option<String>,
     /// A marathon-lb group (`HAPROXY_GROUP`) whose apps the gateway serves; repeatable or comma-separated [default:
     /// external]
-    #[arg(long = "haproxy-group", env = "EKIDEN_HAPROXY_GROUPS", value_delimiter = ',', value_name = "NAME")]
+    #[arg(
+        long = "haproxy-group",
+        env = "EKIDEN_HAPROXY_GROUPS",
+        value_delimiter = ',',
+        value_name = "NAME",
+        help_heading = "Marathon compatibility"
+    )]
     pub(crate) haproxy_groups: Option<Vec<String>>,
     /// The domain under which previews get their URLs, such as `preview.example.com` [default: none; `localhost` for
     /// `ekiden dev`]
-    #[arg(long, env = "EKIDEN_PREVIEW_DOMAIN", value_name = "DOMAIN")]
+    #[arg(long, env = "EKIDEN_PREVIEW_DOMAIN", value_name = "DOMAIN", help_heading = "Previews")]
     pub(crate) preview_domain: Option<String>,
     /// The percentage of a node's price that pays for its CPU; the rest pays for its memory [default: 50]
-    #[arg(long, env = "EKIDEN_COST_CPU_PERCENT", value_name = "N")]
+    #[arg(long, env = "EKIDEN_COST_CPU_PERCENT", value_name = "N", help_heading = "Cost")]
     pub(crate) cost_cpu_percent: Option<u8>,
 }
 
