@@ -209,23 +209,7 @@ mod tests {
         assert!(Cli::from_words(["ekiden", "help", "--none"]).unwrap_err().use_stderr());
     }
 
-    /// The command reference.
     const REFERENCE: &str = include_str!("../../../docs/reference/cli.md");
-
-    #[test]
-    fn reference_lists_every_command() {
-        fn check(words: &str, command: &clap::Command) {
-            let line = format!("{words}{}", command.get_name());
-            let below: Vec<_> = command.get_subcommands().filter(|it| !it.is_hide_set()).collect();
-            assert!(!below.is_empty() || REFERENCE.contains(&format!("`{line}")), "the CLI reference lacks `{line}`");
-            for it in below {
-                check(&format!("{line} "), it);
-            }
-        }
-        for command in Cli::command().get_subcommands().filter(|it| !it.is_hide_set()) {
-            check("", command);
-        }
-    }
 
     #[test]
     fn help_mentions_no_repository_paths() {

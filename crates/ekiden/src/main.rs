@@ -39,6 +39,8 @@ mod logs;
 mod panics;
 #[cfg(target_os = "linux")]
 mod process;
+#[cfg(all(test, target_os = "linux"))]
+mod reference_tests;
 #[cfg(target_os = "linux")]
 mod restore;
 #[cfg(target_os = "linux")]
