@@ -1,17 +1,12 @@
-# Builds, pushes and deploys an image for each commit on main.
+# Builds and deploys each commit on main. The images go straight to the cluster, so it needs no registry.
 #
-# The Buildkite agents need Docker and the `ekiden` Debian package. Set these in their environment hook:
-#   IMAGE (such as registry.example/shop/web), REGISTRY_USER, REGISTRY_PASSWORD, EKIDEN_URL, EKIDEN_TOKEN,
-#   EKIDEN_CA_FINGERPRINT (printed by `ekiden server ca`)
-# A doubled dollar sign makes Buildkite leave the variable for the shell to expand.
+# The Buildkite agents need Docker and the `ekiden` CLI. Set these in their environment hook:
+#   EKIDEN_URL, EKIDEN_TOKEN, EKIDEN_CA_FINGERPRINT (printed by `ekiden server ca`)
 steps:
   - label: deploy
     branches: main
-    timeout_in_minutes: 30
-    commands:
-      - ekiden validate
-      - printf %s "$$REGISTRY_PASSWORD" | docker login "$${IMAGE%%/*}" --username "$$REGISTRY_USER" --password-stdin
-      - docker build --tag "$$IMAGE:$$BUILDKITE_COMMIT" .
-      - docker push "$$IMAGE:$$BUILDKITE_COMMIT"
-      # The deploy exits with 0 on success; see Ekiden's docs/how-to/deploy-from-ci.md for other codes.
-      - ekiden deploy --image "$$IMAGE:$$BUILDKITE_COMMIT" --wait --rollback --wait-for-lock 15m
+    # One job at a time, so that a slow build cannot replace a newer commit.
+    concurrency: 1
+    concurrency_group: $BUILDKITE_PIPELINE_SLUG/deploy
+    timeout_in_minutes: 45
+    command: ekiden apply --wait --rollback --wait-for-lock 15m

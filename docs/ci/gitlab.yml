@@ -1,18 +1,27 @@
-# Builds, pushes and deploys an image for each commit on the default branch, using GitLab's registry.
+# Builds and deploys each commit on the default branch. The images go straight to the cluster, so it needs no registry.
 #
-# The runner needs the `shell` executor, Docker and the `ekiden` Debian package. Set these project variables:
-#   EKIDEN_URL, EKIDEN_CA_FINGERPRINT (printed by `ekiden server ca`), EKIDEN_TOKEN (masked and protected)
+# The runner must allow Docker-in-Docker, as those of GitLab.com do. Set these project variables:
+#   EKIDEN_URL, EKIDEN_CA_FINGERPRINT (printed by `ekiden server ca`), EKIDEN_TOKEN (masked and protected),
+#   EKIDEN_INSTALLER (the URL of install.sh in your cluster's release)
 deploy:
   rules:
     - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
-  timeout: 30 minutes
+  # One job at a time. Enable "Prevent outdated deployment jobs" too, so that none replaces a newer commit.
+  resource_group: production
+  environment: production
+  timeout: 45 minutes
+  # The CLI needs glibc, which Docker's own image lacks.
+  image: debian:13-slim
+  services: ["docker:28-dind"]
   variables:
-    IMAGE: $CI_REGISTRY_IMAGE
-    TAG: $CI_COMMIT_SHA
+    DOCKER_HOST: tcp://docker:2376
+    DOCKER_TLS_CERTDIR: /certs
+    DOCKER_CERT_PATH: /certs/client
+    DOCKER_TLS_VERIFY: "1"
+  before_script:
+    - apt-get update
+    - apt-get install -y --no-install-recommends ca-certificates curl docker-buildx docker-cli git
+    - curl -fsSL "$EKIDEN_INSTALLER" -o /tmp/install.sh
+    - sh /tmp/install.sh
   script:
-    - ekiden validate
-    - printf %s "$CI_REGISTRY_PASSWORD" | docker login "${IMAGE%%/*}" --username "$CI_REGISTRY_USER" --password-stdin
-    - docker build --tag "$IMAGE:$TAG" .
-    - docker push "$IMAGE:$TAG"
-    # The deploy exits with 0 on success; see Ekiden's docs/how-to/deploy-from-ci.md for other codes.
-    - ekiden deploy --image "$IMAGE:$TAG" --wait --rollback --wait-for-lock 15m
+    - ekiden apply --wait --rollback --wait-for-lock 15m

@@ -7,7 +7,7 @@ project: [= project =]
 [% endif %]
 apps:
   [= app =]:
-    # `ekiden deploy` builds this directory with Docker. CI passes its own image with `ekiden deploy --image …`.
+    # `ekiden deploy` builds this directory with Docker.
     build: .
     # A registry to push the image to. Without one, it is uploaded to the cluster.
     # image: registry.example/[= name =]

@@ -9,6 +9,7 @@ mod point_in_time;
 pub(crate) mod project;
 mod restores;
 mod role_settings;
+mod sample_pipelines;
 mod services;
 mod sleeping;
 mod sort_order;

@@ -1,11 +1,9 @@
-//! Runs the programs and CI configurations that `ekiden init --template` generates, using the real `ekiden` binary and
-//! a mock Docker CLI.
+//! Runs the programs and CI configurations that `ekiden init --template` generates, using the real `ekiden` binary.
 
 use serde_json::Value;
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
-use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 use tempfile::TempDir;
@@ -21,7 +19,7 @@ fn generate_project(options: &[&str]) -> TempDir {
 }
 
 #[test]
-fn every_ci_config_builds_pushes_and_deploys() {
+fn every_ci_config_applies_the_project() {
     for (ci, file) in [
         ("github", ".github/workflows/deploy.yml"),
         ("gitlab", ".gitlab-ci.yml"),
@@ -32,19 +30,13 @@ fn every_ci_config_builds_pushes_and_deploys() {
         let dir = generate_project(&["--template", "backend", "--ci", ci]);
         let steps = steps(ci, &fs::read_to_string(dir.path().join(file)).unwrap());
         let (last, before) = steps.split_last().unwrap();
-        let tools = tools();
         for step in before {
-            let did = run(step, dir.path(), tools.path());
+            let did = run(step, dir.path());
             assert!(did.status.success(), "{ci}: {step}\n{did:?}");
         }
-        let image = "registry.example/shop/web:5eed";
-        let expect = format!(
-            "login registry.example --username anna --password-stdin\nhush\nbuild --tag {image} .\npush {image}\n"
-        );
-        assert_eq!(fs::read_to_string(tools.path().join("log")).unwrap(), expect, "{ci}");
         // The command line is valid and fails only because there is no server.
-        let did = run(last, dir.path(), tools.path());
-        assert!(last.contains("ekiden deploy --image") && last.contains("--wait"), "{ci}: {last}");
+        let did = run(last, dir.path());
+        assert!(last.contains("ekiden apply") && last.contains("--wait"), "{ci}: {last}");
         assert_eq!(did.status.code(), Some(69), "{ci}: {last}\n{did:?}");
     }
 }
@@ -57,8 +49,7 @@ fn steps(ci: &str, recipe: &str) -> Vec<String> {
     }
     let mut steps = Vec::new();
     collect(&serde_saphyr::from_str(recipe).unwrap(), &mut steps);
-    // Buildkite unescapes `$$` to `$`.
-    if ci == "buildkite" { steps.iter().map(|it| it.replace("$$", "$")).collect() } else { steps }
+    steps
 }
 
 fn collect(recipe: &Value, steps: &mut Vec<String>) {
@@ -66,7 +57,7 @@ fn collect(recipe: &Value, steps: &mut Vec<String>) {
     match recipe {
         Value::Object(fields) => fields.iter().for_each(|(name, it)| match (name.as_str(), it) {
             ("run" | "command", Value::String(line)) => steps.push(line.clone()),
-            ("script" | "commands", Value::Array(lines)) => steps.extend(lines.iter().filter_map(text)),
+            ("script", Value::Array(lines)) => steps.extend(lines.iter().filter_map(text)),
             _ => collect(it, steps),
         }),
         Value::Array(items) => items.iter().for_each(|it| collect(it, steps)),
@@ -74,31 +65,11 @@ fn collect(recipe: &Value, steps: &mut Vec<String>) {
     }
 }
 
-/// Returns a directory with `ekiden` and a mock `docker` that logs its arguments.
-fn tools() -> TempDir {
-    let dir = tempfile::tempdir().unwrap();
-    symlink(EKIDEN, dir.path().join("ekiden")).unwrap();
-    let docker = dir.path().join("docker");
-    let output = "#!/bin/sh\nexec >>\"$(dirname \"$0\")/log\"\necho \"$@\"\n[ \"$1\" != login ] || { cat; echo; }\n";
-    fs::write(&docker, output).unwrap();
-    fs::set_permissions(&docker, fs::Permissions::from_mode(0o755)).unwrap();
-    dir
-}
-
-fn run(step: &str, dir: &Path, tools: &Path) -> Output {
-    let path = format!("{}:{}", tools.display(), std::env::var("PATH").unwrap());
+fn run(step: &str, dir: &Path) -> Output {
+    let path = format!("{}:{}", Path::new(EKIDEN).parent().unwrap().display(), std::env::var("PATH").unwrap());
     let mut shell = Command::new("bash");
     shell.args(["-euo", "pipefail", "-c", step]).current_dir(dir).env("PATH", path);
-    shell.env("IMAGE", "registry.example/shop/web").env("EKIDEN_URL", "http://127.0.0.1:9");
-    for name in ["TAG", "CI_COMMIT_SHA", "CIRCLE_SHA1", "BUILDKITE_COMMIT", "GIT_COMMIT"] {
-        shell.env(name, "5eed");
-    }
-    for name in ["REGISTRY_USER", "REGISTRY_USR", "CI_REGISTRY_USER"] {
-        shell.env(name, "anna");
-    }
-    for name in ["REGISTRY_PASSWORD", "REGISTRY_PSW", "CI_REGISTRY_PASSWORD"] {
-        shell.env(name, "hush");
-    }
+    shell.env("EKIDEN_URL", format!("http://127.0.0.1:{}", test_ports::port()));
     shell.output().unwrap()
 }
 

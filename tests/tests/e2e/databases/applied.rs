@@ -1,7 +1,7 @@
 //! `ekiden apply` brings up `examples/web-postgres`, and its backup restores on another cluster.
 
-use super::project::{Project, build_images, replace, repository};
-use crate::harness::process::{Scratch, free_ports, run, stdout_of};
+use super::project::{BuiltImages, Project, build_images, copy_example, repository};
+use crate::harness::process::{Scratch, free_ports, run};
 use crate::harness::{Tool, eventually, have, seconds};
 use serde_json::{Value, json};
 use std::fs;
@@ -21,20 +21,7 @@ impl Site {
         let store = store.path("").display().to_string();
         let args = ["--gateway-listen", &http, "--gateway-tls-listen", &https, "--snapshot-store", &store];
         let project = Project::with_options(&args);
-        let scratch = &project.dev.scratch;
-        let notes = scratch.path("notes");
-        stdout_of("cp", &["-r", &repository("examples/web-postgres").to_string_lossy(), &notes.to_string_lossy()]);
-        super::project::write_templates(&notes);
-        for (file, from, to) in [
-            // The test's base image already has the libraries.
-            ("Dockerfile", "python:3.13-slim", "ekiden-test-python:1"),
-            ("Dockerfile", "RUN pip", "# pip"),
-            // Other tests remove the images that they build for the project `notes`.
-            ("ekiden.yaml", "project: notes", "project: applied"),
-        ] {
-            let text = fs::read_to_string(notes.join(file)).expect("the example has this file");
-            scratch.write(&format!("notes/{file}"), replace(&text, from, to));
-        }
+        copy_example(&project.dev.scratch.path("notes"), "applied");
         Self { project, https_port }
     }
 
@@ -58,16 +45,6 @@ impl Site {
     }
 }
 
-/// Removes the images that the test builds.
-struct BuiltImages;
-
-impl Drop for BuiltImages {
-    fn drop(&mut self) {
-        let built = "docker images --format '{{.Repository}}:{{.Tag}}' 'ekiden.localhost/applied-*'";
-        run("sh", &["-c", &format!("docker rmi --no-prune $({built})")]);
-    }
-}
-
 #[test]
 fn the_example_is_applied_once_and_restored_on_another_cluster() {
     let file = fs::read_to_string(repository("examples/web-postgres/ekiden.yaml")).expect("the example's app file");
@@ -75,7 +52,7 @@ fn the_example_is_applied_once_and_restored_on_another_cluster() {
     if !(have(&[Tool::Curl]) && build_images()) {
         return;
     }
-    let (_images, store) = (BuiltImages, Scratch::new());
+    let (_images, store) = (BuiltImages("applied"), Scratch::new());
     let first = Site::start(&store);
     first.project.run(APPLY);
     let deployments = || first.project.run("deployment list --all -o json");

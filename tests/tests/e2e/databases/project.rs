@@ -45,6 +45,31 @@ pub(crate) fn write_templates(dir: &Path) {
     }
 }
 
+/// Copies `examples/web-postgres` to `dir`. Each test needs its own project name, because it removes its built images.
+pub(super) fn copy_example(dir: &Path, project: &str) {
+    stdout_of("cp", &["-r", &repository("examples/web-postgres").to_string_lossy(), &dir.to_string_lossy()]);
+    write_templates(dir);
+    for (file, from, to) in [
+        // The test's base image already has the libraries.
+        ("Dockerfile", "python:3.13-slim", "ekiden-test-python:1"),
+        ("Dockerfile", "RUN pip", "# pip"),
+        ("ekiden.yaml", "project: notes", format!("project: {project}").as_str()),
+    ] {
+        let text = fs::read_to_string(dir.join(file)).expect("the example has this file");
+        fs::write(dir.join(file), replace(&text, from, to)).expect("write the file");
+    }
+}
+
+/// Removes the images that were built for this project when it is dropped.
+pub(super) struct BuiltImages(pub(super) &'static str);
+
+impl Drop for BuiltImages {
+    fn drop(&mut self) {
+        let list = "docker images --format '{{.Repository}}:{{.Tag}}'";
+        run("sh", &["-c", &format!("docker rmi --no-prune $({list} 'ekiden.localhost/{}-*')", self.0)]);
+    }
+}
+
 pub(super) struct Project {
     pub(super) dev: Dev,
 }

@@ -1,14 +1,13 @@
 //! Runs the `sh` blocks of the tutorials in one shell, replacing only ports and image names.
 
-use super::project::{build_images, image_id, replace, repository, write_templates};
+use super::project::{build_images, copy_example, image_id, replace, repository};
 use crate::harness::ekiden::ekiden;
-use crate::harness::process::{Process, Scratch, free_ports, port_range, run, stdout_of};
+use crate::harness::process::{Process, Scratch, free_ports, port_range, run};
 use crate::harness::tools::skip;
 use crate::harness::{Tool, docker, eventually, have, http, seconds};
 use std::fs;
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::Path;
 
 #[test]
 fn quickstart_runs_as_written() {
@@ -21,10 +20,7 @@ fn quickstart_runs_as_written() {
 
     let example = shell.scratch.path("examples/web-postgres");
     fs::create_dir(shell.scratch.path("examples")).expect("create a directory");
-    stdout_of("cp", &["-r", &repository("examples/web-postgres").to_string_lossy(), &example.to_string_lossy()]);
-    // The test's base image already has the libraries.
-    edit(&example.join("Dockerfile"), &[("python:3.13-slim", "ekiden-test-python:1"), ("RUN pip", "# pip")]);
-    write_templates(&example);
+    copy_example(&example, "notes");
 
     let (first, last) = port_range();
     // The minimum healthy time has its own tests and would only slow this one down.
@@ -93,11 +89,6 @@ fn have_tools() -> bool {
 fn commands(tutorial: &str) -> String {
     let page = fs::read_to_string(repository(&format!("docs/tutorial/{tutorial}.md"))).expect("the page exists");
     page.split("```").filter_map(|it| it.strip_prefix("sh\n")).collect()
-}
-
-fn edit(path: &Path, changes: &[(&str, &str)]) {
-    let text = fs::read_to_string(path).expect("the example has this file");
-    fs::write(path, changes.iter().fold(text, |text, (from, to)| replace(&text, from, to))).expect("write the file");
 }
 
 /// A shell with `ekiden` on its path. Dropping it ends its processes and removes its cluster's containers.
