@@ -16,8 +16,8 @@ const at = (host) => ({ labels: { EKIDEN_INGRESS_0_HOST: `${host}.localhost` } }
 const DEPLOYS = [
   ["Index product reviews", undefined, web("/search/indexer", { instances: 2, cpus: 1, mem: 800_000 }), web("/search/api", at("search"))],
   ["Retry declined cards", undefined,
-    // Nothing listens on this port.
-    web("/billing/checkout", { instances: 2, cpus: 0.1, mem: 32, container: { type: "DOCKER", docker: { image: "localhost:1/checkout:7" } }, healthChecks: [] }),
+    // No node has this image, and it is never looked up in a registry.
+    web("/billing/checkout", { instances: 2, cpus: 0.1, mem: 32, container: { type: "DOCKER", docker: { image: "ekiden.localhost/checkout:7" } }, healthChecks: [] }),
     web("/billing/worker", { cpus: 0.1, mem: 32, args: ["--exit-after-ms", "900"], healthChecks: [] }),
     web("/billing/web", at("billing"))],
   ["Add gift wrapping", "staging", web("/staging/shop/web", at("staging.shop"))],
