@@ -38,6 +38,7 @@ fn every_ci_config_applies_the_project() {
         let did = run(last, dir.path());
         assert!(last.contains("ekiden apply") && last.contains("--wait"), "{ci}: {last}");
         assert_eq!(did.status.code(), Some(69), "{ci}: {last}\n{did:?}");
+        assert!(!String::from_utf8_lossy(&did.stderr).contains("skipped"), "{ci}: {did:?}");
     }
 }
 

@@ -8,7 +8,7 @@ use super::lookalikes::{self, Lookalike};
 use super::policies;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use crate::manifest::{encrypted_secrets, file};
+use crate::manifest::{encrypted_secrets, file, template};
 use crate::text;
 use appfile::{Data, Field, Node};
 use std::collections::BTreeSet;
@@ -199,7 +199,7 @@ fn walk(root: &Path, ignored: &str) -> io::Result<Paths> {
                 paths.files.push(path.display().to_string());
             } else if !is_hidden && file_type.is_symlink() && !entry.path().is_file() {
                 paths.links.push(path.display().to_string());
-            } else if lookalikes::is_misnamed(&name) {
+            } else if name != template::LOCK_FILE && lookalikes::is_misnamed(&name) {
                 paths.misnamed.push(path.display().to_string());
             }
         }
