@@ -1,7 +1,7 @@
 # Development commands. Each target installs its prerequisites first.
 
 .DEFAULT_GOAL := help
-.PHONY: help demo clean-demo tools build test test-all three-hosts chaos disaster replicas problems quiet-hour replica-bench images image-bench init-test failover node-loss gateway services engine earlier upgrade lint rustdoc client-check fmt release release-test cargo-install deb deb-test ssh-setup bench sim fuzz ui screenshots
+.PHONY: help demo clean-demo tools build test test-all three-hosts chaos disaster replicas problems quiet-hour replica-bench images image-bench init-test failover node-loss gateway services engine earlier upgrade lint docs rustdoc client-check fmt release release-test cargo-install deb deb-test ssh-setup bench sim fuzz ui screenshots
 
 # The directory into which scripts/setup installs test tools.
 TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ekiden/bin
@@ -152,6 +152,10 @@ screenshots: ## Regenerate the README's screenshots; run make demo first
 lint: ## Check formatting, lints, licences and dependency rules
 	scripts/setup build deny
 	scripts/lint
+
+docs: ## Build the searchable manual in target/docs/site, and check its links
+	scripts/setup docs
+	scripts/docs
 
 rustdoc: ## Check the links and markup of doc comments
 	scripts/setup build
