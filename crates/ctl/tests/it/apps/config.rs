@@ -130,6 +130,26 @@ async fn a_new_value_of_a_secret_restarts_the_app() {
 }
 
 #[tokio::test]
+async fn a_refused_restart_sets_every_secret_or_names_those_that_it_set() {
+    let definition = json!({
+        "id": "/demo/web",
+        "env": { "DB_PASSWORD": { "secret": "DB_PASSWORD" }, "TOKEN": { "secret": "TOKEN" } },
+        "secrets": { "DB_PASSWORD": { "source": "/demo/web.db-password" }, "TOKEN": { "source": "/demo/web.token" } },
+    });
+    let (route, refusal) = ("PUT /v3/secrets/demo/web.token", json!({ "message": "locked" }));
+    let stored = json!({ "path": "/demo/web.token", "version": V2, "by": "ci", "users": [] });
+    for (status, body, expected) in
+        [(200, stored, "all secrets are set"), (403, refusal.clone(), "again: demo/web.db-password")]
+    {
+        let (_dir, user) = project(&definition.to_string());
+        let fake = cluster(Some(definition.clone())).on(route, 409, refusal.clone()).on(route, status, body);
+        let seen = fake.run_as(&user, "config set DB_PASSWORD=a TOKEN=b").await;
+        assert!(seen.contains(expected) && !seen.ends_with("exit 0\n"), "{seen}");
+        assert_eq!(fake.changes().last(), Some(&format!(r#"{route} {{"value":"b"}}"#)));
+    }
+}
+
+#[tokio::test]
 async fn outside_the_project_it_warns_that_a_deploy_undoes_the_change() {
     let (dir, fake) = (tempfile::tempdir().unwrap(), cluster(Some(json!({}))));
     let user = User { dir: dir.path().to_owned(), stdin: "hush\n".to_owned(), ..User::default() };

@@ -88,10 +88,10 @@ impl UpdateOptions {
             }
             sent => sent,
         };
-        let accepted = accepted.map_err(|err| match &selection.file {
-            Some(file) => err.detail(format!("{} has the change, but the running apps do not have it yet", file.name)),
-            None => err,
-        })?;
+        let accepted = match accepted {
+            Ok(accepted) => accepted,
+            Err(err) => return Err(update.after_failed_deploy(session, selection, err).await),
+        };
         update.print(session, selection, &deployed, "");
         if let Some(file) = &edited {
             session.note(&format!("updated {}; commit it, so that later deploys keep the change", file.name));
@@ -171,11 +171,42 @@ impl Update {
     /// Sets the secrets that restart nothing, and returns the apps that have an earlier value of one.
     async fn store_secrets(&self, session: &Session<'_>) -> Result<Vec<String>> {
         let mut outdated = Vec::new();
-        for (path, body) in &self.secrets[..self.secrets.len() - usize::from(self.restarting_secret().is_some())] {
-            let (secret, _) = session.request::<v3::Secret>(Request::put(secret::path(path), body.to_string())).await?;
+        for index in 0..self.secrets.len() - usize::from(self.restarting_secret().is_some()) {
+            let secret = self.store_secret(session, index).await?;
             outdated.extend(secret.users.into_iter().filter(|it| it.outdated.is_some()).map(|it| it.app));
         }
         Ok(outdated)
+    }
+
+    /// Sets one secret. An error names the secrets before it, which are already set.
+    async fn store_secret(&self, session: &Session<'_>, index: usize) -> Result<v3::Secret> {
+        let (path, body) = &self.secrets[index];
+        match session.request::<v3::Secret>(Request::put(secret::path(path), body.to_string())).await {
+            Ok((secret, _)) => Ok(secret),
+            Err(err) if index == 0 => Err(err),
+            Err(err) => {
+                let stored: Vec<&str> = self.secrets[..index].iter().map(|secret| secret.0.as_str()).collect();
+                Err(err.detail(format!("only these secrets were set, so run the command again: {}", stored.join(", "))))
+            }
+        }
+    }
+
+    /// Adds to an error what was changed. If the failed request had the last of several secrets, that one is stored
+    /// without a restart, because an instance that starts later must not get a mix of old and new values.
+    async fn after_failed_deploy(&self, session: &Session<'_>, selection: &Selection, err: Error) -> Error {
+        let detail = match (self.restarting_secret(), &selection.file) {
+            (Some(_), _) if self.secrets.len() == 1 => "run the command again to set the secret".to_owned(),
+            (Some(_), _) => match self.store_secret(session, self.secrets.len() - 1).await {
+                Ok(_) => {
+                    "all secrets are set, but the running apps keep the previous values until they restart".to_owned()
+                }
+                Err(incomplete) => return incomplete,
+            },
+            (None, Some(file)) => format!("{} has the change, but the running apps do not have it yet", file.name),
+            (None, None) if self.secrets.is_empty() => return err,
+            (None, None) => "the secrets are set, but the running apps do not have the change yet".to_owned(),
+        };
+        err.detail(detail)
     }
 
     /// Sets a secret and restarts its apps, which then have the newest value of every secret.
