@@ -81,6 +81,14 @@ async fn status_never_prints_a_destructive_command_without_its_warning() {
 }
 
 #[tokio::test]
+async fn a_long_message_follows_the_table_of_status() {
+    let message = "error".repeat(60);
+    let seen = cluster(200, &problems(vec![problem("store-unreadable", "/", &message)])).run("status").await;
+    let (table, notes) = seen.split_once("-- stderr").unwrap();
+    assert!(table.lines().all(|row| row.len() < 160) && notes.contains(&message), "{seen}");
+}
+
+#[tokio::test]
 async fn only_notices_and_muted_problems_leave_the_status_green() {
     let lost = problem("node-lost", "n1", "n1 is lost");
     let mut muted = lost.clone();

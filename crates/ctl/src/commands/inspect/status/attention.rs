@@ -15,6 +15,9 @@ const EFFECTS_MAX: usize = 8;
 /// Further fixes are left to `ekiden problem list`, except for recovery steps.
 const FIXES_MAX: usize = 10;
 
+/// A longer status would widen every row, so it follows the table in full.
+const STATUS_BYTES_MAX: usize = 100;
+
 pub(super) fn to_json(list: &ProblemList, group: &str) -> Vec<Value> {
     let problems = list.all().filter(|problem| problem.needs_attention()).map(|problem| {
         let ClusterProblem { subject, status, code, severity, .. } = problem;
@@ -60,6 +63,7 @@ fn print_table(session: &mut Session<'_>, causes: &[&ClusterProblem], apps: &[Ap
         session.data("\n")?;
     }
     let (mut table, mut n_omitted) = (Table::new(&["ATTENTION", "STATUS", "SINCE", "RESTARTS", "NEXT"]), 0);
+    let mut shortened = Vec::new();
     for (n_cause, cause) in causes.iter().enumerate() {
         for (n_effect, problem) in cause.with_effects().filter(|problem| problem.needs_attention()).enumerate() {
             if !session.is_wide() && (n_cause >= CAUSES_MAX || n_effect > EFFECTS_MAX) {
@@ -69,10 +73,15 @@ fn print_table(session: &mut Session<'_>, causes: &[&ClusterProblem], apps: &[Ap
             let (id, message) = (&problem.subject.id, problem.message.as_str());
             let rest = message.strip_prefix(id.as_str()).unwrap_or_default();
             let predicate = [" is ", ": ", " "].into_iter().find_map(|link| rest.strip_prefix(link));
+            let mut status = predicate.unwrap_or(message).to_owned();
+            if status.len() > STATUS_BYTES_MAX && session.is_human_readable() && !session.is_wide() {
+                shortened.push(format!("{id}: {status}"));
+                status = wire::shell::clip(&status, STATUS_BYTES_MAX);
+            }
             let restarts = apps.iter().find(|app| app.id == *id && app.how.restarts > 0);
             table.row(vec![
                 report::nested(session, id, n_effect > 0).into(),
-                Cell::toned(predicate.unwrap_or(message), report::tone(problem)),
+                Cell::toned(status, report::tone(problem)),
                 session.age(&problem.since).into(),
                 Cell::right(restarts.map_or_else(|| "-".to_owned(), |app| app.how.restarts.to_string())),
                 next(problem, false).into(),
@@ -80,6 +89,9 @@ fn print_table(session: &mut Session<'_>, causes: &[&ClusterProblem], apps: &[Ap
         }
     }
     session.table(&table, "")?;
+    for line in &shortened {
+        session.note(line);
+    }
     if n_omitted > 0 {
         session.note(&format!("and {n_omitted} more; list them all with `ekiden status -o wide`"));
     }
