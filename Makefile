@@ -87,7 +87,7 @@ chaos: build ## Inject faults into a lab cluster and check that it recovers: mak
 disaster: build ## Lose hosts and all servers under three databases, recover with the printed commands, and move their volumes
 	scripts/setup build lab docker rclone restic rsync
 	scripts/with-docker scripts/stack-images
-	EKIDEN_E2E=require scripts/with-docker scripts/lab disaster::printed disaster::moves
+	EKIDEN_E2E=require DISK_SIZE=2G scripts/with-docker scripts/lab disaster::printed disaster::moves
 
 replicas: build ## Take a replicated PostgreSQL through its life cycle, and through random faults: make replicas ROUNDS=10 SEED=1
 	scripts/setup build lab docker rclone rsync patroni
