@@ -4,6 +4,7 @@
 //! settings to S3 requests.
 
 mod proxy;
+mod ranges;
 mod upload;
 
 pub use upload::Uploader;
@@ -120,7 +121,7 @@ impl Config {
         };
         let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
         // Credentials and region may also come from the usual AWS environment variables.
-        let mut builder = AmazonS3Builder::from_env().with_bucket_name(bucket);
+        let mut builder = AmazonS3Builder::from_env().with_bucket_name(bucket).with_http_connector(ranges::Connector);
         if let Some(endpoint) = &self.endpoint {
             builder = builder.with_endpoint(endpoint).with_allow_http(endpoint.starts_with("http://"));
         }

@@ -293,7 +293,8 @@ impl Bucket {
         let range = head.iter().find_map(|it| it.strip_prefix("range: bytes=")?.split_once('-'));
         let (start, size) = (range.map_or(0, |it| it.0.parse().unwrap()), object.len());
         let headers = format!("content-range: bytes {start}-{}/{size}\r\n", size - 1);
-        send(if range.is_some() { 206 } else { 200 }, &headers, size - start, &object[start..size.min(start + 1000)]);
+        // Every other part has the status that `rclone serve s3` sends.
+        send(if start % 2000 == 0 { 200 } else { 206 }, &headers, size - start, &object[start..size.min(start + 1000)]);
     }
 }
 
