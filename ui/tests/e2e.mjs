@@ -9,13 +9,14 @@ import { BASE, THEMES, TIMEOUT_MS, api, chooseAction, copyAll, eventually, launc
 const AXE = readFileSync(new URL("../node_modules/axe-core/axe.min.js", import.meta.url), "utf8");
 /** The axe rule sets to check. */
 const TAGS = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"];
-const only = process.argv[2];
+/** A part of the names of the tests to run, and one of those to leave out. */
+const [only, skipped] = process.argv.slice(2);
 const browser = await launch();
 let failed = 0;
 
 /** Runs a test and prints its result. */
 async function test(name, body) {
-  if (only && !name.includes(only)) return;
+  if ((only && !name.includes(only)) || (skipped && name.includes(skipped))) return;
   const began = Date.now();
   pageErrors.length = 0;
   try {

@@ -88,8 +88,20 @@ fn forms_rollbacks_and_volumes_work_in_a_browser() {
 
 #[test]
 fn pages_work_in_a_browser() {
+    run_page_tests("", "axe finds");
+}
+
+/// This runs axe about 300 times, so it gets a time limit of its own.
+#[test]
+fn pages_are_accessible() {
+    run_page_tests("axe finds", "");
+}
+
+fn run_page_tests(only: &str, skipped: &str) {
     let Some(mut dev) = start_server() else { return };
-    run_with_requests(script("tests/e2e.mjs", &dev.cluster()), |request| match request {
+    let mut command = script("tests/e2e.mjs", &dev.cluster());
+    command.args([only, skipped]);
+    run_with_requests(command, |request| match request {
         "kill" => dev.kill_hard(),
         "start" => dev.restart(),
         _ => panic!("unknown request {request}"),
