@@ -75,7 +75,7 @@ impl NewHostOptions {
             found.extend(checks::other_cluster(&host.facts, seed.map(|seed| &seed.facts)));
             match Self::package_for(&host.facts, packages) {
                 Ok(package) => {
-                    plan.push(Assignment { host, address: String::new(), roles, attributes: BTreeMap::new(), package })
+                    plan.push(Assignment { host, address: String::new(), roles, attributes: BTreeMap::new(), package });
                 }
                 Err(problem) => found.push(problem),
             }
