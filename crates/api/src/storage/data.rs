@@ -148,7 +148,8 @@ pub(super) fn start_error(request: &Request, error: StartError, own: impl FnOnce
         StartError::Submit(SubmitError::Rejected(Rejected::InProgress(conflict)))
             if request.query.first("waitForLock").is_none() =>
         {
-            own(conflict.refusal())
+            let watch = conflict.operation.map(|id| format!("; `ekiden operation watch {id}` follows it"));
+            own(conflict.refusal() + &watch.unwrap_or_default())
         }
         StartError::Submit(error) => error.into(),
         StartError::Failed { reason } => own(reason),

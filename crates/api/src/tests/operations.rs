@@ -52,7 +52,9 @@ async fn snapshot_and_verification_are_finished_only_when_the_log_says_so() {
     let taking = snapshot(&world).await;
     assert_eq!(get(&world, "/v3/data").await["snapshots"][0]["status"], "making");
     assert_eq!(get(&world, "/v3/apps/shop/db").await["operations"][0]["title"], "snapshot of /shop/db");
-    assert_eq!(world.call("POST /v3/data", json!({ "app": "/shop/db" })).await.json()["code"], "E0506");
+    let second = world.call("POST /v3/data", json!({ "app": "/shop/db" })).await;
+    assert_eq!(second.json()["code"], "E0506");
+    assert!(second.text.contains(&taking.replace("/v3/operations/", "ekiden operation watch ")), "{}", second.text);
     lead(&world).await;
     let verifying = start(&world, "/v3/verifications", json!({ "snapshot": "/shop/db" })).await;
     assert_eq!(get(&world, "/v3/data").await["snapshots"][0]["verification"]["status"], "running");
