@@ -92,8 +92,9 @@ impl Progress {
             return;
         }
         if self.changed_at.elapsed() >= session.intervals().poll * REASON_DELAY_POLLS {
-            for it in self.reasons.filter_new(reasons) {
-                session.note(&format!("{clock}  waiting: {it}"));
+            for reason in self.reasons.filter_new(reasons) {
+                let label = if reason.starts_with("waiting ") { "" } else { "waiting: " };
+                session.note(&format!("{clock}  {label}{reason}"));
                 self.printed_at = Instant::now();
             }
         }
