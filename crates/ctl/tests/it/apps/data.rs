@@ -224,3 +224,14 @@ async fn import_does_not_succeed_while_a_sharer_is_not_healthy() {
     assert_has(&output, &["has its new volume", "ekiden explain /demo/worker"]);
     assert!(!output.contains('✓') && !output.contains("-- exit 0"), "{output}");
 }
+
+#[tokio::test]
+async fn import_that_was_killed_does_not_blame_the_snapshot() {
+    let mut killed = import("failed");
+    killed["error"] = json!("exited with code 137");
+    let fake =
+        FakeServer::new().on(LIST, 200, list(&[volume(OLD, "in-use")])).on("POST /v3/imports/demo/db", 202, killed);
+    let output = fake.run("data import demo/db /db").await;
+    assert_has(&output, &["run the import again", "is back on its previous data", "-- exit 3"]);
+    assert!(!output.contains("data verify"), "{output}");
+}

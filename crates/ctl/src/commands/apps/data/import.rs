@@ -17,6 +17,9 @@ use wire::v3::{self, ImportRequest};
 /// How long to wait, after an import has finished, for the app to be on the right volumes only.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// How an agent reports a container that got SIGKILL, as it does when the agent restarts during a restore command.
+const KILLED: &str = "exited with code 137";
+
 /// Replace an app's data with a snapshot, or with its state at a time. If that fails, the app returns to its previous data.
 #[derive(Clone, Debug, Args)]
 pub struct Import {
@@ -206,6 +209,10 @@ async fn outcome_error(session: &Session<'_>, import: &v3::Import, request: &Imp
     match &import.error {
         Some(error) => {
             let failed = Error::new(Kind::Failed, format!("the import into {app} failed: {error}"));
+            if error.starts_with(KILLED) {
+                return failed
+                    .detail("the container was killed; if its agent restarted meanwhile, run the import again");
+            }
             let Some(id) = &import.snapshot else { return failed };
             let name = id.split_once('@').map_or(id.as_str(), |(name, _)| name);
             let list = session.request::<v3::DataList>(Request::get("/v3/data").with("name", name)).await;
