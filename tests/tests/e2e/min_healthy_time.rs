@@ -63,7 +63,7 @@ fn changing_health_checks_never_replaces_instances() {
     }
     let dev = Dev::start(&["--min-healthy-time", "1s"]);
     let cluster = dev.cluster();
-    let app = with_short_deadline(json!({}));
+    let app = with(web(APP, 2), json!({ "backoffFactor": 1 }));
     let before: Vec<String> = cluster.deploy(&app).into_iter().map(|it| it.id).collect();
     let asking = |path: &str| {
         let mut check = app["healthChecks"][0].clone();
@@ -71,13 +71,13 @@ fn changing_health_checks_never_replaces_instances() {
         check["gracePeriodSeconds"] = json!(0);
         check["intervalSeconds"] = json!(1);
         check["maxConsecutiveFailures"] = json!(1);
-        with(app.clone(), json!({ "healthChecks": [check] }))
+        json!({ "healthChecks": [check] })
     };
-    let put = cluster.put(APP, &asking("/nowhere"));
+    let put = cluster.put(APP, &with_short_deadline(asking("/nowhere")));
     let why = wait_for_failure(&cluster, text(&put["deploymentId"]), &before);
     assert!(why.contains("returned 404"), "{why}");
     cluster.wait_for_deployments();
-    cluster.put(APP, &asking("/"));
+    cluster.put(APP, &with(app.clone(), asking("/")));
     let after: Vec<String> = cluster.settled(APP, 2).into_iter().map(|it| it.id).collect();
     assert_eq!(after, before);
 }
