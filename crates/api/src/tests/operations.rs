@@ -153,7 +153,9 @@ async fn import_is_running_until_its_sharer_is_healthy() {
     let mut worker = app("/shop/worker", 1);
     worker["container"]["volumes"] =
         json!([{ "containerPath": "/data", "mode": "RW", "shared": { "app": "db", "name": "data" } }]);
-    world.run(worker).await;
+    // Marathon's schema has no shared volumes.
+    assert_eq!(world.raw("POST /v2/apps", &[("content-type", "application/json")], worker.to_string()).await.0, 201);
+    world.fake.settle();
     let record = start(&world, "/v3/imports/shop/db", json!({ "empty": true })).await;
     for old in world.fake.state().instances().filter(|instance| !instance.is_desired()) {
         world.fake.report(old, ObservedState::Removed);

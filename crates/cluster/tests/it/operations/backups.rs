@@ -8,6 +8,7 @@ use cluster::OperationKind::{Deploy, Dump, Snapshot};
 use cluster::scheduling::{explain, status};
 use cluster::testing::conflicts;
 use cluster::{CordonOptions, HostPortSpec, MoveStep, Operator};
+use model::protocol::PullResult;
 
 fn assert_void(cluster: &mut Cluster, backup: OperationId) {
     assert_eq!(submit(cluster, OperationChange::Stored(backup)), Err(Rejected::NoChange));
@@ -199,6 +200,9 @@ fn deploy_that_needs_the_volume_or_port_of_a_dumped_instance_names_the_dump() {
         );
         assert_eq!(status::of(state, db, state.moment()).word.name(), "deploying");
         complete(&mut cluster, dump);
+        let pull = cluster.state.pull_request(&id(DB)).unwrap();
+        let result = PullResult { app: pull.app, run: pull.run, error: None };
+        cluster.submit(Command::ReportPull { node: NodeId::new("n1"), result }).unwrap();
         cluster.settle();
         assert_eq!(active(&cluster), "");
     }
