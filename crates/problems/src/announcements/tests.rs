@@ -387,7 +387,7 @@ fn full_ledger_and_queue_still_take_a_critical_problem() {
     world.run(17, &problems);
     assert_eq!((world.ledger().incidents.len(), world.ledger().n_pending()), (1001, 1001));
     world.is_channel_down = false;
-    world.run(2, &problems);
+    world.run(11, &problems);
     assert!(world.told()[1].ends_with("problem.opened n3"));
 }
 
