@@ -295,6 +295,9 @@ impl Archiver {
         let before = |ms: u64| Timestamp(status.now.0.saturating_sub(ms));
         if known.catalog.needs_base(next, before(self.target.window_ms.min(BASE_INTERVAL_MS))) {
             self.start_base_backup(&known);
+        } else {
+            // The gap that called for it was repaired, so no later attempt would clear the failure.
+            self.base_failure = None;
         }
         if is_fresh {
             retention::expire(&known.archive, &mut known.catalog, &summary, before(self.target.window_ms)).await?;
