@@ -106,12 +106,23 @@ impl Docker for RealDocker {
         let state = &it["State"];
         match state["Status"].as_str() {
             Some("exited") => {
-                let oom = if state["OOMKilled"] == true { ", out of memory" } else { "" };
+                let was_killed = state["ExitCode"] == 137;
+                let is_oom = state["OOMKilled"] == true || (was_killed && has_oom_event(&self.name(name)));
+                let oom = if is_oom { ", out of memory" } else { "" };
                 format!("ended {}{oom}", state["ExitCode"])
             }
             other => other.unwrap_or("nothing").to_owned(),
         }
     }
+}
+
+/// A busy daemon can learn of an OOM kill after the exit, and then reports it only as an event.
+fn has_oom_event(container: &str) -> bool {
+    let filter = format!("--filter=container={container}");
+    // A negative duration is a time in the future.
+    !crate::harness::stdout_of("docker", &["events", "--since=1m", "--until=-2s", "--filter=event=oom", &filter])
+        .trim()
+        .is_empty()
 }
 
 impl Drop for RealDocker {
