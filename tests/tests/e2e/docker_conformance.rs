@@ -1,6 +1,6 @@
 //! Runs the simulated daemon's conformance suite against the real Docker daemon.
 
-use crate::harness::process::run;
+use crate::harness::process::{run, stdout_of};
 use crate::harness::{Tool, docker, have};
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -120,9 +120,7 @@ impl Docker for RealDocker {
 fn has_oom_event(container: &str) -> bool {
     let filter = format!("--filter=container={container}");
     // A negative duration is a time in the future.
-    !crate::harness::stdout_of("docker", &["events", "--since=1m", "--until=-2s", "--filter=event=oom", &filter])
-        .trim()
-        .is_empty()
+    !stdout_of("docker", &["events", "--since=1m", "--until=-2s", "--filter=event=oom", &filter]).trim().is_empty()
 }
 
 impl Drop for RealDocker {

@@ -32,7 +32,7 @@ fn exec(cluster: &Cluster, input: &[u8], args: &[&str]) -> Output {
 
 #[test]
 fn exec_forwards_stdio_and_exit_code() {
-    if !have(&[Tool::Docker]) {
+    if !have(&[Tool::Docker]) || !test_skip::has_root_for("killing a container's processes") {
         return;
     }
     let mut world = World::<3>::start();
@@ -84,7 +84,7 @@ fn exec_forwards_stdio_and_exit_code() {
 
 #[test]
 fn a_cluster_setting_enables_ports_and_copies_for_an_image_without_a_shell() {
-    if !have(&[Tool::Docker]) {
+    if !have(&[Tool::Docker]) || !test_skip::has_root_for("opening a container's files") {
         return;
     }
     let mut world = World::<1>::start();

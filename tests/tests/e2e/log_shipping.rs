@@ -35,7 +35,7 @@ fn collector() -> (u16, Receiver<String>) {
 
 #[test]
 fn rsyslog_ships_logs_of_running_and_removed_instances() {
-    if !have(&[Tool::Docker, Tool::Rsyslog]) {
+    if !have(&[Tool::Docker, Tool::Rsyslog]) || !test_skip::has_root_for("reading Docker's log files") {
         return;
     }
     let mut world = World::<1>::start();

@@ -252,7 +252,7 @@ async fn full_disk_fails_start_and_degrades_node() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn kills_processes_that_an_interrupted_start_left_behind() {
-    if !docker_is_available() {
+    if !docker_is_available() || !test_skip::has_root_for("killing a container's processes") {
         return;
     }
     // Real containers provide the processes and cgroups.

@@ -30,7 +30,7 @@ async fn fails_with(scheduler: &Scheduler, assignment: &Assignment, cause: &str)
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_tcp_check_passes_only_if_the_container_listens() {
-    if !docker_is_available() {
+    if !docker_is_available() || !test_skip::has_root_for("finding the owner of a socket") {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());

@@ -47,7 +47,7 @@ fn count_zombies(it: &Assignment) -> usize {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn timed_out_command_is_killed_with_its_children() {
-    if !docker_is_available() {
+    if !docker_is_available() || !test_skip::has_root_for("killing a container's processes") {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
@@ -76,7 +76,7 @@ async fn timed_out_command_is_killed_with_its_children() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn kills_background_processes_and_leftovers_after_restart() {
-    if !docker_is_available() {
+    if !docker_is_available() || !test_skip::has_root_for("killing a container's processes") {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
@@ -103,7 +103,7 @@ async fn kills_background_processes_and_leftovers_after_restart() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn reports_and_limits_zombies_without_init() {
-    if !docker_is_available() {
+    if !docker_is_available() || !test_skip::has_root_for("killing a container's processes") {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
@@ -166,7 +166,7 @@ async fn reports_missing_shell() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn readiness_hides_response_of_other_process() {
-    if !docker_is_available() {
+    if !docker_is_available() || !test_skip::has_root_for("finding the owner of a socket") {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
