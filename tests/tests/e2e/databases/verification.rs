@@ -115,6 +115,9 @@ fn a_dump_that_cannot_be_restored_is_reported_and_the_verified_one_stays() {
 
 #[test]
 fn a_volume_snapshot_must_pass_the_health_check_and_must_fit() {
+    if !test_skip::has_root_for("restoring a volume") {
+        return;
+    }
     let Some(project) = Project::start() else { return };
     let file = |memory: &str| FILES.replace("IMAGE", &image_id("ekiden-test-python:1")).replace("MEMORY", memory);
     project.dev.scratch.write("ekiden.yaml", file("64MiB"));

@@ -5,7 +5,7 @@ use crate::command::Rejected;
 use crate::state::State;
 use crate::state::format_version::OPERATIONS;
 use model::operation::{BackupStage, Claim, Conflict, Decision, Resource, Subject, Work, can_meet};
-use model::{App, AppId, DeploymentId, Operation, OperationKind as Kind};
+use model::{App, AppId, DeploymentId, Health, Operation, OperationKind as Kind};
 
 /// A conflict, and what the newcomer does about it.
 pub(crate) type Meeting = (Conflict, Decision);
@@ -108,6 +108,7 @@ impl State {
             Kind::Import => newcomer.is_backup() && waits_for(Kind::Release),
             _ if decision != Decision::Wait || newcomer == Kind::Sleep => false,
             Kind::Deploy | Kind::Rotation if newcomer == Kind::Move => !self.serves_before_move(app),
+            Kind::Deploy | Kind::Rotation if newcomer.is_backup() && self.has_unhealthy_new_instance(app) => true,
             Kind::Deploy | Kind::Rotation => !app.is_rolling_out() || is_failing || self.running_canary(app).is_some(),
             Kind::Wake => is_failing,
             Kind::Move => holder.app().and_then(|id| self.app(id)).is_none_or(|owner| owner.finishing_move().is_none()),
@@ -116,6 +117,13 @@ impl State {
             Kind::Snapshot | Kind::Dump => waits_for(Kind::Start),
             _ => false,
         }
+    }
+
+    /// Such an instance may never be replaced, and then holds up its deployment until the deadline.
+    fn has_unhealthy_new_instance(&self, app: &App) -> bool {
+        self.instances_of(app).any(|instance| {
+            instance.is_desired() && instance.run == app.current.run && instance.health == Health::Unhealthy
+        })
     }
 
     /// Returns whether a move would stop a healthy instance of the app. If not, its deployment may need that move.

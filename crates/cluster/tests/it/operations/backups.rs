@@ -7,7 +7,7 @@ use crate::support::{app, constrained, image, port, upgrade};
 use cluster::OperationKind::{Deploy, Dump, Snapshot};
 use cluster::scheduling::{explain, status};
 use cluster::testing::conflicts;
-use cluster::{CordonOptions, HostPortSpec, MoveStep, Operator};
+use cluster::{CordonOptions, Health, HostPortSpec, MoveStep, Operator};
 use model::protocol::PullResult;
 
 fn assert_void(cluster: &mut Cluster, backup: OperationId) {
@@ -116,6 +116,19 @@ fn paused_deployment_lets_a_dump_pass_and_waits_for_it_when_resumed() {
     back_up(&mut cluster).unwrap();
     cluster.submit(Command::Continue { deployment }).unwrap();
     assert_eq!([active(&cluster), cluster.summary(DB)], ["deploy after dump, dump", "1 old healthy"]);
+}
+
+#[test]
+fn backup_stops_waiting_for_a_deployment_whose_instance_is_unhealthy() {
+    for (spec, kind) in [(dumped(), "dump"), (owner(DB), "snapshot")] {
+        let mut cluster = running(vec![spec]);
+        cluster.submit(Command::RestartApp { app: id(DB), force: false }).unwrap();
+        back_up(&mut cluster).unwrap();
+        assert!(active(&cluster).contains(&format!("{kind} after deploy")), "{}", active(&cluster));
+        // The old instance stops, and then the new one starts.
+        (0..3).for_each(|_| cluster.run_agents(Health::Unhealthy));
+        assert_eq!(active(&cluster), format!("deploy after {kind}, {kind}"));
+    }
 }
 
 #[test]
