@@ -162,7 +162,7 @@ pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
             *state = with_pauses(state, &before);
             res
         }
-        Some(Mutant::ForgetsOrders) => {
+        Some(Mutant::ForgetsOrders) if matches!(entry.command, Command::Deploy { .. }) => {
             let res = state.apply(entry);
             *state = edit(state, |json| json["answered"] = serde_json::json!({}));
             res

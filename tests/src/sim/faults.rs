@@ -28,6 +28,8 @@ pub struct Options {
     pub settle_ms: u64,
     /// A user's think time between requests.
     pub think_ms: u64,
+    /// Whether a client sends every other deploy request again, although it has a response.
+    pub repeats_deploys: bool,
     /// Minimum and maximum message delay.
     pub delay_ms: (u64, u64),
     /// Lost messages, per thousand.
@@ -173,6 +175,7 @@ impl Options {
             storm_ms: rng.range(40_000, 120_000),
             settle_ms: 180_000,
             think_ms: rng.range(500, 8_000),
+            repeats_deploys: false,
             delay_ms: (1, rng.range(2, 80)),
             // Duplicate detection can only be checked without message loss.
             loss: if copy_ms > 0 { 0 } else { loss },
@@ -269,8 +272,7 @@ impl Options {
                 self.snapshot_entries = 5_000;
             }
             Mutant::CountsAtOnce => self.min_live_ms = 5_000,
-            // Crashes make clients retry.
-            Mutant::ForgetsOrders => (self.crash_ms, self.think_ms) = (4_000, 500),
+            Mutant::ForgetsOrders => (self.repeats_deploys, self.think_ms) = (true, 500),
             Mutant::KeepsSessions => {
                 self.n_members = 3;
                 self.partition_ms = 4_000;

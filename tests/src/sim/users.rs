@@ -64,7 +64,8 @@ impl World {
             self.acknowledged = self.acknowledged.max(*index);
         }
         self.stats.completed += u64::from(known);
-        if known && self.clients[client].pending.as_ref().is_some_and(|it| it.0 == name) {
+        let repeats = self.options.repeats_deploys && self.clients[client].n_requests.is_multiple_of(2);
+        if known && !repeats && self.clients[client].pending.as_ref().is_some_and(|it| it.0 == name) {
             self.clients[client].retry = None;
         }
         self.log(format_args!("{name} receives {}", brief(reported)));
