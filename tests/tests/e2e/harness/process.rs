@@ -115,6 +115,10 @@ impl Scratch {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let name = format!("ekiden-e2e-{}-{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
         let path = std::env::temp_dir().join(name);
+        if path.exists() {
+            // A failed test with the same process ID has kept it.
+            return Self::new();
+        }
         std::fs::create_dir_all(&path).expect("a directory for the test");
         Self { path }
     }
