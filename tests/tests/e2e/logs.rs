@@ -47,7 +47,7 @@ fn docker_logs(container: &str) -> String {
 
 #[test]
 fn logs_are_merged_through_any_server_and_outlive_containers() {
-    if !have(&[Tool::Docker]) {
+    if !have(&[Tool::Docker]) || !test_skip::has_root_for("reading Docker's log files") {
         return;
     }
     let mut world = World::<3>::start();
