@@ -44,7 +44,8 @@ fn ordinary_work_sends_no_message() {
             while began.elapsed() < Duration::from_mins(minutes) {
                 for command in commands(n_rounds) {
                     let started = Instant::now();
-                    shop.operator.run(&format!("ekiden {command}"));
+                    // A scheduled backup may be running.
+                    shop.operator.run(&format!("ekiden {command} --wait-for-lock 5m"));
                     std::thread::sleep(PAUSE_MIN.max(started.elapsed() / 2));
                     assert_silence();
                 }
