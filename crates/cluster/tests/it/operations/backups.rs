@@ -127,7 +127,7 @@ fn backup_stops_waiting_for_a_deployment_whose_instance_is_unhealthy() {
         assert!(active(&cluster).contains(&format!("{kind} after deploy")), "{}", active(&cluster));
         // The old instance stops, and then the new one starts.
         (0..3).for_each(|_| cluster.run_agents(Health::Unhealthy));
-        assert_eq!(active(&cluster), format!("deploy after {kind}, {kind}"));
+        assert_eq!(active(&cluster), format!("deploy after {kind}, {kind}"), "{}", cluster.summary(DB));
     }
 }
 
