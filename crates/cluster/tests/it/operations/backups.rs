@@ -15,6 +15,12 @@ fn assert_void(cluster: &mut Cluster, backup: OperationId) {
     assert!(cluster.state.void_backups().any(|void| void.id == backup));
 }
 
+fn finish_pull(cluster: &mut Cluster, node: NodeId) {
+    let pull = cluster.state.pull_request(&id(DB)).unwrap();
+    let result = PullResult { app: pull.app, run: pull.run, error: None };
+    cluster.submit(Command::ReportPull { node, result }).unwrap();
+}
+
 #[test]
 fn start_of_a_stopped_app_waits_for_its_snapshot() {
     let mut cluster = running(vec![owner(DB)]);
@@ -125,6 +131,8 @@ fn backup_stops_waiting_for_a_deployment_whose_instance_is_unhealthy() {
         cluster.submit(Command::RestartApp { app: id(DB), force: false }).unwrap();
         back_up(&mut cluster).unwrap();
         assert!(active(&cluster).contains(&format!("{kind} after deploy")), "{}", active(&cluster));
+        let node = volume(&cluster).1;
+        finish_pull(&mut cluster, node);
         // The old instance stops, and then the new one starts.
         (0..3).for_each(|_| cluster.run_agents(Health::Unhealthy));
         assert_eq!(active(&cluster), format!("deploy after {kind}, {kind}"), "{}", cluster.summary(DB));
@@ -213,9 +221,7 @@ fn deploy_that_needs_the_volume_or_port_of_a_dumped_instance_names_the_dump() {
         );
         assert_eq!(status::of(state, db, state.moment()).word.name(), "deploying");
         complete(&mut cluster, dump);
-        let pull = cluster.state.pull_request(&id(DB)).unwrap();
-        let result = PullResult { app: pull.app, run: pull.run, error: None };
-        cluster.submit(Command::ReportPull { node: NodeId::new("n1"), result }).unwrap();
+        finish_pull(&mut cluster, NodeId::new("n1"));
         cluster.settle();
         assert_eq!(active(&cluster), "");
     }
