@@ -72,8 +72,17 @@ impl Data {
 /// A large archive or dump is uploaded in parts, which a policy or a proxy can refuse although it allows other writes.
 async fn check_multipart(store: &Store, path: &Path) -> Result<(), String> {
     let uploaded = store.uploads.put_as_part(path, CONTENT).await;
-    uploaded.map_err(|error| store.failed("make a multipart upload to", &error))?;
-    check_reads(store, path).await
+    let Err(error) = uploaded else { return check_reads(store, path).await };
+    let error = store.failed("make a multipart upload to", &error);
+    // Earlier releases accept a service that lacks this part of the protocol, and small backups work with it.
+    if error.contains("501 Not Implemented") || error.contains("invalid multipart response") {
+        tracing::warn!(
+            error,
+            "the snapshot store has no multipart uploads, so dumps and archives from 8 MiB will fail"
+        );
+        return Ok(());
+    }
+    Err(error)
 }
 
 async fn check_reads(store: &Store, path: &Path) -> Result<(), String> {

@@ -132,6 +132,16 @@ async fn the_check_fails_if_any_request_of_a_backup_or_restore_does() {
 }
 
 #[tokio::test]
+async fn the_check_passes_with_a_service_that_has_no_multipart_uploads() {
+    for status in [200, 501] {
+        let bucket = FakeBucket::start();
+        bucket.on_request(move |request| request.query.contains_key("uploads").then_some(status));
+        let (data, _dir) = node(bucket.config());
+        assert_eq!(data.check_store().await, Ok(()), "{status}");
+    }
+}
+
+#[tokio::test]
 async fn the_check_passes_with_object_lock_and_without_checksums_and_shares_no_key() {
     for has_object_lock in [true, false] {
         let bucket = FakeBucket::start();
