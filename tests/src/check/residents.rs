@@ -237,7 +237,12 @@ impl Residents {
             if !it.released && it.retained_at.is_some() && !it.is_left_behind {
                 return Err(format!("{}: volume {id} is retained and has not expired", it.node));
             }
-            if it.released && (on_disk || in_books) {
+            // An agent keeps a volume for as long as a container has it, and only a user removes an orphan.
+            let has_orphan = engine
+                .containers
+                .values()
+                .any(|container| container.volume == Some(*id) && state.instance(container.instance).is_none());
+            if it.released && (on_disk || in_books) && !has_orphan {
                 return Err(format!("{}: volume {id} should have been destroyed", it.node));
             }
             if !it.released && (on_disk != it.created || !in_books) {
