@@ -640,11 +640,15 @@ impl ControlPlane for Control {
         let dir = self.inner.data_dir.clone();
         // Do not wait for a hung disk.
         let room = tokio::time::timeout(DISK_STAT_TIMEOUT, tokio::task::spawn_blocking(move || disk_space(&dir))).await;
-        let seen = self.inner.replica.watch();
-        let (status, applied) = (seen.borrow().status, seen.borrow().applied);
+        let watch = self.inner.replica.watch();
+        // A second borrow during the first would deadlock with the replica's write between them.
+        let (status, applied, is_voter) = {
+            let seen = watch.borrow();
+            (seen.status, seen.applied, seen.group.voters.contains(&self.inner.id))
+        };
         MemberState {
             id: self.inner.id,
-            is_voter: seen.borrow().group.voters.contains(&self.inner.id),
+            is_voter,
             term: status.term,
             applied,
             clock_ahead_ms: self.inner.replica.clock_ahead_ms(),

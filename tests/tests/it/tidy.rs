@@ -173,6 +173,11 @@ fn no_test_is_ignored_without_a_reason() {
 }
 
 #[test]
+fn no_line_borrows_a_channel_twice() {
+    assert_eq!(over_sources(borrows_twice), NOTHING);
+}
+
+#[test]
 fn every_skip_is_reported() {
     assert_eq!(over_sources(unreported_skip), NOTHING);
 }
@@ -266,6 +271,16 @@ fn ignored_without_reason(file: &File) -> Vec<String> {
 }
 
 /// Finds code that prints a skip itself. CI would pass, because only `scripts/skip` makes a skip fail.
+/// Borrowing a watch channel takes a read lock until the statement ends, and a waiting writer blocks a second one.
+fn borrows_twice(file: &File) -> Vec<String> {
+    let is_repeated = |line: &str| {
+        let mut names = BTreeSet::new();
+        let mut before_calls = line.rsplit(concat!(".borrow", "()")).skip(1);
+        before_calls.any(|text| !names.insert(text.rsplit(|c: char| !c.is_alphanumeric() && c != '_').next()))
+    };
+    file.lines_with(|line| file.is("rs") && is_repeated(line), "borrows twice, which can deadlock; borrow once")
+}
+
 fn unreported_skip(file: &File) -> Vec<String> {
     let prints = [concat!("println!(\"", "skip"), concat!("stderr(), \"", "skip"), concat!("echo \"", "skip")];
     let prints_skip = |line: &str| prints.iter().any(|call| line.to_lowercase().contains(call));
@@ -529,6 +544,13 @@ mod bad_examples {
         let silent = concat!("//! T.\n#[", "ignore]\nfn t() {}");
         assert_eq!(ignored_without_reason(&file("a.rs", silent)).len(), 1);
         assert_eq!(ignored_without_reason(&file("a.rs", "#[ignore = \"needs a second machine\"]")), NOTHING);
+    }
+
+    #[test]
+    fn detects_double_borrow() {
+        let line = |second: &str| ["(seen", "().a, ", second, "().b)"].concat().replace("()", ".borrow()");
+        assert_eq!(borrows_twice(&file("a.rs", &line("seen"))).len(), 1);
+        assert_eq!(borrows_twice(&file("a.rs", &line("other"))), NOTHING);
     }
 
     #[test]
