@@ -270,7 +270,6 @@ fn ignored_without_reason(file: &File) -> Vec<String> {
     if file.is("rs") { file.lines_with(|line| line.contains(bare), "ignored without a reason") } else { vec![] }
 }
 
-/// Finds code that prints a skip itself. CI would pass, because only `scripts/skip` makes a skip fail.
 /// Borrowing a watch channel takes a read lock until the statement ends, and a waiting writer blocks a second one.
 fn borrows_twice(file: &File) -> Vec<String> {
     let is_repeated = |line: &str| {
@@ -281,6 +280,7 @@ fn borrows_twice(file: &File) -> Vec<String> {
     file.lines_with(|line| file.is("rs") && is_repeated(line), "borrows twice, which can deadlock; borrow once")
 }
 
+/// Finds code that prints a skip itself. CI would pass, because only `scripts/skip` makes a skip fail.
 fn unreported_skip(file: &File) -> Vec<String> {
     let prints = [concat!("println!(\"", "skip"), concat!("stderr(), \"", "skip"), concat!("echo \"", "skip")];
     let prints_skip = |line: &str| prints.iter().any(|call| line.to_lowercase().contains(call));
