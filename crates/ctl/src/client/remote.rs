@@ -287,6 +287,11 @@ impl Remote {
         Err(if next { Attempt::Retryable(err) } else { Attempt::Final(err) })
     }
 
+    /// Makes the next request start with the server after the one that responded last.
+    pub(crate) fn prefer_next_server(&self) {
+        self.last.set((self.last.get() + 1) % self.servers.len());
+    }
+
     /// Pings each server and returns its error, if any.
     pub(crate) async fn ping(&self) -> Vec<(String, Option<String>)> {
         let mut responses = Vec::new();

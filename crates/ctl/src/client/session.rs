@@ -309,6 +309,11 @@ impl<'a> Session<'a> {
         }
     }
 
+    /// Makes the next request start with another of the configured servers.
+    pub(crate) fn prefer_next_server(&self) -> Result<()> {
+        self.remote().map(Remote::prefer_next_server)
+    }
+
     /// Pings each server and returns its error, if any.
     pub(crate) async fn ping(&self) -> Result<Vec<(String, Option<String>)>> {
         Ok(self.remote()?.ping().await)

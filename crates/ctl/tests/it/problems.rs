@@ -124,6 +124,19 @@ async fn an_older_server_still_yields_failing_apps_and_what_was_not_checked() {
 }
 
 #[tokio::test]
+async fn doctor_asks_another_server_if_the_first_is_cut_off() {
+    let isolated = servers(&[member("a", "leaderless"), member("b", "unreachable"), member("c", "unreachable")]);
+    let missing = json!({ "message": "URI not found" });
+    let majority = servers(&[member("a", "unreachable"), member("b", "leading"), member("c", "following")]).on(
+        "GET /v3/problems?refresh=true",
+        404,
+        &missing,
+    );
+    let seen = crate::fake::User::default().run(&format!("{},{}", isolated.url(), majority.url()), "doctor").await;
+    assert!(seen.contains("a is unreachable") && !seen.contains("without a majority"), "{seen}");
+}
+
+#[tokio::test]
 async fn doctor_diagnoses_a_cluster_without_a_leader() {
     let (mut full, mut late) = (member("a", "leaderless"), member("a", "leaderless"));
     (full["state"]["diskFull"], late["state"]["time"]) = (json!(true), json!("2026-11-21T05:24:45.000Z"));

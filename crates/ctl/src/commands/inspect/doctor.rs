@@ -48,11 +48,12 @@ impl Doctor {
 async fn check_cluster(session: &mut Session<'_>) -> Result<Vec<Finding>> {
     let pings = session.ping().await?;
     let mut findings = servers::urls(&pings);
-    if pings.iter().all(|(_, error)| error.is_some()) {
+    let n_reachable = pings.iter().filter(|(_, error)| error.is_none()).count();
+    if n_reachable == 0 {
         return Ok(findings);
     }
-    let members = session.request::<MemberList>(Request::get("/v3/members")).await;
-    let members = members.map_err(|error| findings.push(Finding::unchecked("members", &error))).unwrap_or_default().0;
+    let members = fetch_members(session, n_reachable).await;
+    let members = members.map_err(|error| findings.push(Finding::unchecked("members", &error))).unwrap_or_default();
     findings.extend(servers::from_client(session, &members.members));
     // Without a leader every other request fails too, so those failures would be noise.
     if let Some(outage) = servers::outage(&members.members) {
@@ -74,6 +75,19 @@ async fn check_cluster(session: &mut Session<'_>) -> Result<Vec<Finding>> {
     }
     findings.extend(edges::check(session).await.unwrap_or_else(|error| vec![Finding::unchecked("edges", &error)]));
     Ok(findings)
+}
+
+/// Prefers the view of a server that reaches the leader, because one that is cut off sees an outage where there is none.
+async fn fetch_members(session: &Session<'_>, n_reachable: usize) -> Result<MemberList> {
+    let (mut list, _) = session.request::<MemberList>(Request::get("/v3/members")).await?;
+    for _ in 1..n_reachable {
+        if servers::outage(&list.members).is_none() {
+            break;
+        }
+        session.prefer_next_server()?;
+        list = session.request::<MemberList>(Request::get("/v3/members")).await.map_or(list, |(other, _)| other);
+    }
+    Ok(list)
 }
 
 fn print(session: &mut Session<'_>, findings: &[Finding]) -> Result<()> {
