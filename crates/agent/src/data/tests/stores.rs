@@ -294,7 +294,12 @@ impl Bucket {
         let (start, size) = (range.map_or(0, |it| it.0.parse().unwrap()), object.len());
         let headers = format!("content-range: bytes {start}-{}/{size}\r\n", size - 1);
         // Every other part has the status that `rclone serve s3` sends.
-        send(if start % 2000 == 0 { 200 } else { 206 }, &headers, size - start, &object[start..size.min(start + 1000)]);
+        send(
+            if usize::is_multiple_of(start, 2000) { 200 } else { 206 },
+            &headers,
+            size - start,
+            &object[start..size.min(start + 1000)],
+        );
     }
 }
 
