@@ -3,7 +3,8 @@
 use cluster::OperationKind;
 use cluster::operation::{Decision, can_meet, decide};
 
-const HEADER: &str = "| New operation | Waits for | Is refused during | Pre-empts | Runs concurrently with |\n|---|---|---|---|---|\n";
+const HEADER: &str =
+    "| New operation | Waits for | Is refused during | Pre-empts | Runs concurrently with |\n|---|---|---|---|---|\n";
 
 fn row(newcomer: OperationKind) -> String {
     let cells = [Decision::Wait, Decision::Refuse, Decision::Preempt, Decision::Run].map(|decision| {
