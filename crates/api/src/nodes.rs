@@ -3,6 +3,7 @@
 pub(crate) mod breaker;
 pub(crate) mod consolidation;
 pub(crate) mod cordons;
+mod domain;
 pub(crate) mod inventory;
 mod notifications;
 pub(crate) mod orphans;

@@ -167,7 +167,7 @@ impl<S: Service> ConnectionAcceptor<S> {
         let certificate = self.certificate.clone();
         self.connections.spawn(async move {
             // Handshake in the connection's task, so that a slow client cannot block others.
-            let opening = tokio::time::timeout(limits.handshake_timeout, open(arrived, certificate));
+            let opening = tokio::time::timeout(limits.handshake_timeout, open(arrived, peer, certificate));
             let opened = tokio::select! {
                 biased;
                 opened = opening => opened.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into())),
@@ -197,6 +197,7 @@ async fn after_grace_period(over: impl Future<Output = ()>) {
 /// Performs the TLS handshake if there is a certificate and the client starts one.
 async fn open(
     arrived: NewConnection,
+    peer: SocketAddr,
     certificate: Option<Certificate>,
 ) -> std::io::Result<(Box<dyn Channel>, ClientTransport)> {
     /// The first byte of a TLS handshake. No HTTP request starts with it.
@@ -212,7 +213,7 @@ async fn open(
     if first != [HANDSHAKE] {
         return Ok((Box::new(stream), ClientTransport::PlainToTls));
     }
-    Ok((Box::new(certificate.acceptor().accept(stream).await?), ClientTransport::Tls))
+    Ok((Box::new(certificate.acceptor(peer.ip()).accept(stream).await?), ClientTransport::Tls))
 }
 
 async fn connection(

@@ -11,6 +11,7 @@ mod cost_history;
 mod data;
 mod deployments;
 mod documented;
+mod domain;
 mod draining;
 mod harness;
 mod ingress;

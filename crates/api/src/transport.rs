@@ -4,6 +4,7 @@ pub(crate) mod bodies;
 pub(crate) mod compress;
 pub(crate) mod connection;
 pub mod error;
+pub(crate) mod host_cookies;
 pub mod origin;
 pub mod panics;
 pub(crate) mod problem;

@@ -359,6 +359,7 @@ impl<'a> Applier<'a> {
 
     fn set_node_defaults(&mut self, change: model::DefaultsChange) -> Result<(), Rejected> {
         let changed = self.state.node_defaults.changed(change).map_err(Rejected::InvalidDefaults)?;
+        self.state.check_domain(&changed).map_err(Rejected::InvalidDefaults)?;
         let is_new = |path: &&model::PathId| self.state.node_defaults.previews.users_secret() != Some(*path);
         if let Some(path) = changed.previews.users_secret().filter(is_new).filter(|it| self.state.secret(it).is_none())
         {

@@ -3,6 +3,8 @@
 //! An update compares two states instead of following events. The states share most of their memory, so the cost
 //! depends on what changed, and a change that has no event cannot be missed.
 
+mod api_service;
+
 use crate::state::State;
 use crate::state::replicas::is_up;
 use imbl::OrdMap;
@@ -36,6 +38,7 @@ pub fn update(table: &mut Table, old: &State, new: &State) {
     for id in nodes {
         set(&mut table.nodes, id, new.node(id).map(|it| node(new, it)));
     }
+    api_service::update(table, old, new);
 }
 
 /// Returns an app's entry in the table.
@@ -154,6 +157,7 @@ pub fn affected_apps(old: &State, new: &State) -> BTreeSet<AppId> {
     let mut apps: BTreeSet<&AppId> = changes(&old.apps, &new.apps).map(|(id, ..)| id).collect();
     let is_global = old.settings != new.settings
         || old.node_defaults.previews != new.node_defaults.previews
+        || old.node_defaults.domain != new.node_defaults.domain
         || old.format_version != new.format_version;
     if is_global || old.run_policies.diff(&new.run_policies).next().is_some() {
         return apps.into_iter().chain(new.apps.keys()).cloned().collect();

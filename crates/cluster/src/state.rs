@@ -9,6 +9,7 @@ pub mod capacity;
 pub mod certificates;
 pub mod directories;
 pub mod divergence;
+mod domain;
 pub(crate) mod environments;
 pub(crate) mod external_volumes;
 pub mod format_version;

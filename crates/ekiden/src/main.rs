@@ -26,6 +26,8 @@ mod config;
 #[cfg(target_os = "linux")]
 mod dev;
 #[cfg(target_os = "linux")]
+mod domain_certificate;
+#[cfg(target_os = "linux")]
 mod enrollment;
 #[cfg(target_os = "linux")]
 mod files;

@@ -195,6 +195,10 @@ impl Server {
             let offer = scheduler::offer_route_logins(control.clone(), url, oidc.session_ttl, oidc.recheck_interval);
             tokio::spawn(member_shutdown.clone().run_until_cancelled_owned(offer));
         }
+        if let Some(certificate) = certificate.clone() {
+            let follow = crate::domain_certificate::follow(control.clone(), certificate);
+            tokio::spawn(member_shutdown.clone().run_until_cancelled_owned(follow));
+        }
         let tasks = background::Config { history_dir: config.archive.clone(), origin: config.origin(), ..tasks };
         let results = config.tasks.clone();
         let service = api::Api::new(control.clone(), config, metrics.clone(), shutdown.clone());

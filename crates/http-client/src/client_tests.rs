@@ -43,7 +43,7 @@ async fn server(scheme: &'static str) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let read = |name: &str| std::fs::read(testdata(name)).unwrap();
-    let acceptor = Certificate::new(&read("server.pem"), &read("server.key")).unwrap().acceptor();
+    let acceptor = Certificate::new(&read("server.pem"), &read("server.key")).unwrap().acceptor([127, 0, 0, 1].into());
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             if scheme == "http" {

@@ -6,7 +6,7 @@
 mod certificate;
 mod error;
 
-pub use certificate::Certificate;
+pub use certificate::{Certificate, HostCertificate};
 pub use error::TlsError;
 
 use error::UnknownCaError;

@@ -2,6 +2,7 @@
 
 mod cordon;
 mod defaults;
+mod domain;
 mod node;
 mod node_condition;
 mod node_trust;
@@ -11,6 +12,7 @@ pub use defaults::{
     CLUSTER_KEY_SOURCE, DefaultsChange, DefaultsError, NodeDefaults, PreviewAuthChange, SNAPSHOT_KEY_CHARACTERS_MIN,
     SnapshotKeySetting, StoreChange, StoreLocation, StoreSetting, snapshot_key_id,
 };
+pub use domain::{Domain, DomainChange};
 pub use node::attribute;
 pub use node::{Node, NodeDescription, NodeStatus, PortHolders, PortRange};
 pub use node_condition::NodeCondition;

@@ -29,6 +29,7 @@ pub fn environment(state: &State, it: &Environment, now: (Timestamp, ClusterTime
         apps: state.apps_in(&it.path).filter(|it| !it.removing).map(|it| app(state, it, now.1)).collect(),
         shared: shared(state, it),
         allow_base_migration: it.allows_base_migration,
+        needs_domain: it.base.is_some() && state.preview_domain().is_none(),
     }
 }
 

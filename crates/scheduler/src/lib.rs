@@ -22,6 +22,7 @@
 //! | `outcomes` | The latest results of the agents' and gateways' probes |
 //! | [`certificates`] | Certificate issuance |
 //! | `route_certificates` | Obtaining and renewing the routes' certificates |
+//! | `api_certificate` | The certificate of the API's host under the cluster's domain |
 //! | `keys` | Synchronization of keys kept outside the log |
 //! | `vault` | Secret encryption |
 //! | [`recovery`], [`restoring`] | Recovery from quorum loss, and restore from a backup |
@@ -29,6 +30,7 @@
 //!
 //! Replication is private to this crate: no other crate depends on `raft`.
 
+mod api_certificate;
 mod blobs;
 pub mod certificates;
 pub mod control;
@@ -51,6 +53,7 @@ pub mod start;
 pub mod state_machine;
 mod vault;
 
+pub use api_certificate::api_certificate;
 pub use certificates::Enrollment;
 pub use cluster::{MEMBERS_MAX, Member, PortRange, Settings};
 pub use control::Control;

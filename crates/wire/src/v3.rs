@@ -13,6 +13,7 @@ mod data;
 mod deployment;
 mod diagnostics;
 mod directory;
+mod domain;
 mod environment;
 mod event;
 mod exec;
@@ -68,6 +69,7 @@ pub use diagnostics::{Diagnosis, FailedHealthCheck, FailureDiagnostics, LogLine}
 pub use directory::{
     AppliedDirectory, AppliedDirectoryList, ApplyPlan, Drift, DriftChange, DroppedObject, PlannedObject,
 };
+pub use domain::DomainSettings;
 pub use environment::{CopyRequest, Environment, EnvironmentApp, EnvironmentList, EnvironmentRequest, SharedResource};
 pub use event::{ClusterEvent, StreamUpdate};
 pub use exec::{ExecResult, TerminalSize};

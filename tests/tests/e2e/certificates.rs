@@ -1,6 +1,7 @@
 //! Routes' certificates from a real ACME CA, from the local CA and from secrets, as clients of the gateways see them.
 
 mod ca;
+mod domain;
 
 use crate::harness::app::with;
 use crate::harness::cluster::{list, text};

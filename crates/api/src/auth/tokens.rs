@@ -54,7 +54,8 @@ pub(crate) async fn session(api: &Api, request: &Request) -> Result<Response, Er
     let can_attach = session.role.is_some()
         && state.supports(cluster::state::format_version::JOB_INPUT)
         && state.nodes().all(|node| node.is_lost() || node.description.attaches_to_jobs());
-    ok(&v3::Session { provider, can_attach, ..session })
+    let public_url = state.trusted_api_url(api.control.now()).filter(|_| session.role.is_some());
+    ok(&v3::Session { provider, can_attach, public_url, ..session })
 }
 
 /// `POST /v3/session`: stores a token in an `HttpOnly` cookie.
@@ -119,6 +120,7 @@ fn describe(caller: &ApiCaller, needs_token: bool) -> v3::Session {
         is_oidc_session: caller.is_oidc_session(),
         provider: None,
         can_attach: false,
+        public_url: None,
     }
 }
 

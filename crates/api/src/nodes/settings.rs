@@ -1,6 +1,6 @@
 //! Shows and changes the cluster settings. Their secrets are encrypted on arrival and never returned.
 
-use super::notifications;
+use super::{domain, notifications};
 use crate::context::Api;
 use crate::route_auth;
 use crate::transport::error::Error;
@@ -36,6 +36,7 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
 pub(crate) async fn change(api: &Api, request: &Request) -> Result<Response, Error> {
     let force = request.query.flag("force", false)?;
     let requested = parse::cluster_settings(&request.object()?)?;
+    domain::check(api, requested.domain.as_ref())?;
     let state = api.state().await?;
     let mut prepared = notifications::prepare(api, &state, &requested.notifications)?;
     let change = DefaultsChange { notifications: prepared.changes, ..encrypt(api, &requested)? };
@@ -90,6 +91,7 @@ fn encrypt(api: &Api, requested: &SettingsRequest) -> Result<DefaultsChange, Err
         forget_store: requested.forget_store.clone(),
         preview_auth: requested.preview_auth.clone(),
         preview_allow: requested.preview_allow.clone(),
+        domain: requested.domain.clone(),
         ..DefaultsChange::default()
     })
 }
@@ -133,6 +135,7 @@ fn render(api: &Api, state: &State, checked: Vec<Checked>) -> v3::ClusterSetting
         snapshot_key_ids: defaults.keys.iter().map(|key| key.id.clone()).collect(),
         preview_auth: defaults.previews.auth.as_ref().map(render_auth),
         preview_allow: defaults.previews.allow.iter().map(ToString::to_string).collect(),
+        domain: domain::render(api, state),
         notifications: notifications::render(api, state),
         nodes: checked.into_iter().map(|checked| render_node(defaults, checked)).collect(),
     }

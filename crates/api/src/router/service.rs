@@ -14,6 +14,7 @@ use crate::transport::compress;
 use crate::transport::connection::watch::Watch;
 use crate::transport::connection::{ClientTransport, Peer};
 use crate::transport::error::Error;
+use crate::transport::host_cookies;
 use crate::transport::origin;
 use crate::transport::panics::{Panicked, contain_future};
 use crate::transport::problem;
@@ -27,7 +28,7 @@ use crate::transport::user::LoggedInUser;
 use axum::Router;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
-use cluster::Rejected;
+use cluster::{Domain, Rejected};
 use control::{Freshness, Leadership, SubmitError};
 use futures::StreamExt;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header};
@@ -73,6 +74,14 @@ impl Api {
         let started = Instant::now();
         let _in_flight = self.metrics.track_request();
         let (mut parts, body) = request.into_parts();
+        let api_host = self.requested_api_host(&parts.headers).await;
+        // The server that forwards a request translates its cookies.
+        let is_forwarded =
+            parts.extensions.get::<Peer>().is_some_and(|peer| matches!(peer.transport, ClientTransport::Member(_)));
+        let has_host_cookies = api_host.is_some() && !is_forwarded;
+        if has_host_cookies {
+            host_cookies::admit(&mut parts.headers);
+        }
         let found = segments(parts.uri.path()).and_then(|it| routes::find(&parts.method, &it));
         let route = found.as_ref().map_or("unknown", |(route, _)| route.path);
         let is_own = is_v3(if found.is_ok() { route } else { parts.uri.path() });
@@ -95,7 +104,7 @@ impl Api {
                     upgrade: parts.extensions.remove::<OnUpgrade>(),
                     headers: parts.headers,
                 };
-                let result = contain_future(self.handle_routed(head, body)).await;
+                let result = contain_future(self.handle_routed(head, api_host, body)).await;
                 result.unwrap_or(Err(Error::Panicked)).unwrap_or_else(refuse)
             }
             Err(error) => refuse(error),
@@ -103,12 +112,21 @@ impl Api {
         if takes_gzip {
             response = Box::pin(compress::gzip(response)).await;
         }
+        if has_host_cookies {
+            host_cookies::restrict(response.headers_mut());
+        }
         self.add_headers(response.headers_mut());
         self.metrics.observe(route, &method, response.status(), started.elapsed());
         response
     }
 
-    async fn handle_routed(&self, head: Head, body: Body) -> Result<Response, Error> {
+    /// Returns the API's host under the cluster's domain, if the request is for it.
+    async fn requested_api_host(&self, headers: &HeaderMap) -> Option<String> {
+        let host = host_cookies::requested_host(headers).filter(|host| host.starts_with(Domain::API_PREFIX))?;
+        self.local_state().await.ok()?.is_api_host(&host).then_some(host)
+    }
+
+    async fn handle_routed(&self, head: Head, api_host: Option<String>, body: Body) -> Result<Response, Error> {
         let Head { action, params, method, uri, headers, peer, address, is_secure, connection, upgrade } = head;
         let endpoint = action.endpoint;
         self.config.allowed_hosts.check(
@@ -116,7 +134,7 @@ impl Api {
             &uri,
             &headers,
             matches!(endpoint, Endpoint::Events | Endpoint::Stream) || endpoint.is_web_socket(),
-            || self.control.others(),
+            || self.control.others().into_iter().chain(api_host.clone()).collect(),
         )?;
         if !method.is_safe() {
             check_content_type(&headers)?;

@@ -86,7 +86,8 @@ impl AllowedHosts {
     }
 
     /// Rejects requests that a foreign page may have sent. Streams (`is_stream`) are treated like writes, because they
-    /// use a subscriber slot. `others` returns the other servers' current addresses.
+    /// use a subscriber slot. `others` returns the other servers' current addresses and the API's host under
+    /// the cluster's domain.
     ///
     /// # Errors
     ///

@@ -180,6 +180,8 @@ fn rejection_code(rejected: &Rejected) -> Code {
         Rejected::SecretUsed { .. } | Rejected::InvalidDefaults(model::DefaultsError::SecretUsed(_)) => {
             Code::SecretUsed
         }
+        Rejected::InvalidDefaults(model::DefaultsError::ApiHostTaken { .. }) => Code::RouteTaken,
+        Rejected::InvalidDefaults(model::DefaultsError::DomainWithoutTokens) => Code::Invalid,
         Rejected::TooManySecrets => Code::TooManySecrets,
         Rejected::FormatNotEnabled => Code::UpgradeRequired,
         Rejected::FormerMember { .. }

@@ -56,7 +56,8 @@ impl Sender {
     pub(super) fn ui_url(&self, state: &State) -> String {
         let scheme = if self.origin.is_secure { "https" } else { "http" };
         let configured = state.node_defaults().notifications.ui_url.as_ref().or(self.origin.public_url.as_ref());
-        configured.cloned().unwrap_or_else(|| format!("{scheme}://{}", self.control.leadership().this_http))
+        let known = configured.cloned().or_else(|| state.trusted_api_url(self.control.now()));
+        known.unwrap_or_else(|| format!("{scheme}://{}", self.control.leadership().this_http))
     }
 
     pub(super) fn message(&self, events: Vec<NotificationEvent>, omitted: u64, at: Timestamp) -> Notification {

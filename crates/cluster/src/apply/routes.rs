@@ -70,6 +70,7 @@ impl Applier<'_> {
             if let Some(why) = self.state.forbidden_auth_app(&spec.id, &found.routes, &had.routes) {
                 return Err(Rejected::InvalidRoute { app: spec.id.clone(), why });
             }
+            self.check_api_host(spec, before)?;
             self.check_domains(spec, before, &mut violations);
         }
         if !violations.is_empty() {
@@ -78,15 +79,23 @@ impl Applier<'_> {
         self.check_duplicate_routes(targets)
     }
 
+    /// Rejects a new route for the host of the web UI.
+    fn check_api_host(&self, spec: &AppSpec, before: Option<&AppSpec>) -> Result<(), Rejected> {
+        let is_new = |host: &String| hosts(spec).contains(host) && !before.is_some_and(|old| hosts(old).contains(host));
+        let Some(host) = self.state.api_host().filter(is_new) else { return Ok(()) };
+        let why = format!("{host} serves the web UI and the API; choose another host");
+        Err(Rejected::InvalidRoute { app: spec.id.clone(), why })
+    }
+
     /// Checks the hosts that a definition adds. Like other rules, a newer limit leaves existing hosts alone.
     fn check_domains(&self, spec: &AppSpec, before: Option<&AppSpec>, violations: &mut Vec<PolicyViolation>) {
         if self.state.run_policies.is_empty() {
             return;
         }
         let is_preview = |host: &str| {
-            host.split_once('.').is_some_and(|(label, domain)| {
-                label != "*" && Some(domain) == self.state.settings.preview_domain.as_deref()
-            }) && self.state.environment_of(&PathId::from(&spec.id)).is_some()
+            host.split_once('.')
+                .is_some_and(|(label, domain)| label != "*" && Some(domain) == self.state.preview_domain().as_deref())
+                && self.state.environment_of(&PathId::from(&spec.id)).is_some()
         };
         for (path, policy) in self.state.run_policies_over(&spec.id) {
             let Some(domains) = &policy.domains else { continue };

@@ -27,7 +27,7 @@ impl<'a> PreviewHosts<'a> {
         preview: &PathId,
         originals: impl Iterator<Item = &'a AppSpec>,
     ) -> Self {
-        let Some(domain) = &state.settings.preview_domain else { return Self::default() };
+        let Some(domain) = state.preview_domain() else { return Self::default() };
         let (mut order, mut layouts) = (Vec::new(), BTreeMap::<&str, Layout<'_>>::new());
         let mut distinct = Vec::new();
         for spec in originals {

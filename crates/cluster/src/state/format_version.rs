@@ -224,6 +224,9 @@ pub const STORED_IMAGES: Capability = Capability(12);
 /// Adds the cluster settings.
 const NODE_DEFAULTS: Capability = Capability(12);
 
+/// Adds the cluster's domain.
+const DOMAIN: Capability = Capability(13);
+
 /// Adds notification channels and their ledgers.
 const NOTIFICATIONS: Capability = Capability(13);
 
@@ -286,6 +289,7 @@ impl Command {
             }
             Self::PutEnvironment { options, .. } if options.allows_base_migration.is_some() => PREVIEW_JOBS,
             Self::SetMaintenance { .. } => ROUTE_OPTIONS,
+            Self::SetNodeDefaults { change } if change.domain.is_some() => DOMAIN,
             Self::ChangeLedger { .. } => NOTIFICATIONS,
             Self::SetNodeDefaults { change } if !change.notifications.is_empty() => NOTIFICATIONS,
             Self::SetNodeDefaults { .. } => NODE_DEFAULTS,

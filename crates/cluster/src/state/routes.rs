@@ -181,7 +181,9 @@ impl State {
     pub fn served_routes(&self, app: &AppId) -> impl Iterator<Item = (RouteSource, &Route)> + use<'_> {
         let won =
             self.routes.declared_by(app).iter().filter(|(name, it, _)| self.routes.claims(name).next() == Some(it));
+        // A rollback can bring back a route from before the cluster had its domain.
         won.filter_map(|(_, claim, route)| Some((claim.source, route.as_ref()?)))
+            .filter(|(_, route)| !matches!(route, Route::Http(http) if self.is_api_host(&http.host)))
     }
 
     /// Returns why routes that an app declares are not served, or not as declared. Only an edge makes marathon-lb's
@@ -213,6 +215,9 @@ impl State {
             if let Some(winner) = self.routes.claims(name).next().filter(|it| *it != claim && !is_leaving(it)) {
                 problems.push(format!("route {name} is not served: app '{}' already uses it", winner.app));
             }
+        }
+        if let Some(host) = self.api_host().filter(|host| self.routes.apps_on_host(host).any(|id| *id == app.id)) {
+            problems.push(format!("its routes for {host} are not served: the web UI uses that host"));
         }
         problems.extend(self.option_problems(app, applies));
         if let Some(route) = own.routes.first().filter(|_| !has_edge) {

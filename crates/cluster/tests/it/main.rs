@@ -6,6 +6,7 @@ mod consistency_check;
 mod costs;
 mod deployments;
 mod diagnostics;
+mod domain;
 mod dropped_settings;
 mod environments;
 mod format_versions;

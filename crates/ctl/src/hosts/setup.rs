@@ -220,16 +220,28 @@ pub(crate) async fn print_dns_records(session: &mut Session<'_>, plan: &[Assignm
     let edges = plan.iter().filter(|it| it.roles.is_edge);
     let addresses: Vec<Ipv4Addr> =
         edges.clone().filter_map(|it| network::public_address(&it.host.facts, it.host.ssh.address)).collect();
+    let settings = crate::commands::admin::settings::fetch(session, false).await.unwrap_or_default().0;
+    let (heading, names) = match settings.domain {
+        Some(domain) => ("create these DNS records:", domain.dns_names),
+        None => (
+            "create these DNS records, with your own domain or the host names of your apps:",
+            vec!["*.example.com".to_owned()],
+        ),
+    };
     if !addresses.is_empty() {
-        session.note("create these DNS records, with your own domain or the host names of your apps:");
+        session.note(heading);
     }
     let mut places = Vec::new();
     for address in addresses {
-        session.note(&format!("  *.example.com.  A  {address}"));
+        for name in &names {
+            session.note(&format!("  {name}.  A  {address}"));
+        }
         places.extend(super::EDGE_PORTS.map(|port| (address.to_string(), port)));
     }
     for address in edges.filter_map(|edge| network::public_ipv6(&edge.host.facts)) {
-        session.note(&format!("  *.example.com.  AAAA  {address}  ; not tested: check that your firewalls allow IPv6"));
+        for name in &names {
+            session.note(&format!("  {name}.  AAAA  {address}  ; not tested: check that your firewalls allow IPv6"));
+        }
     }
     for closed in super::public_ports::closed(&places).await {
         session.note_toned("warning: ", Tone::Busy, &format!("{closed}; {}", super::public_ports::FIX));

@@ -178,6 +178,13 @@ async fn open_prints_ui_urls() {
 }
 
 #[tokio::test]
+async fn open_uses_the_domain_once_it_has_a_certificate() {
+    let session = json!({ "needsToken": true, "role": "viewer", "publicUrl": "https://ekiden.example.net" });
+    let output = FakeServer::new().on("GET /v3/session", 200, session).run("open --print").await;
+    check(&output, "-- stdout\nhttps://ekiden.example.net/ui/apps\n-- exit 0\n");
+}
+
+#[tokio::test]
 async fn instances_left_on_an_old_version_are_shown() {
     let mut web = summary("/demo/web", "running", "", [3, 3, 3]);
     (web["image"], web["runningImages"], web["instances"]["outdated"]) = (json!("web:2"), json!(["web:1"]), json!(3));

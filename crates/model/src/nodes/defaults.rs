@@ -1,5 +1,6 @@
 //! The cluster settings: what applies to every node whose own configuration does not override it.
 
+use super::domain::{Domain, DomainChange};
 use crate::gateway::{AuthMethod, IpRange, PreviewProtection};
 use crate::notification::{ChannelError, NotificationChange, NotificationSettings};
 use crate::{Ciphertext, NodeDescription, PathId};
@@ -35,6 +36,9 @@ pub struct NodeDefaults {
     /// Who may reach the routes of environments.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub previews: PreviewProtection,
+    /// The domain of the web UI, the API and previews.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub domain: Option<Domain>,
     /// Only the servers use these; agents never receive them.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub notifications: NotificationSettings,
@@ -80,6 +84,8 @@ pub struct DefaultsChange {
     /// The client addresses that may reach previews. An empty list admits all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preview_allow: Option<Vec<IpRange>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub domain: Option<DomainChange>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notifications: Vec<NotificationChange>,
 }
@@ -112,6 +118,12 @@ pub enum DefaultsError {
     TooManyStores,
     #[error("the limit of {ENTRIES_MAX} snapshot keys is reached")]
     TooManyKeys,
+    #[error("a domain opens the API to the edges' clients, so it needs tokens; run `ekiden auth token create` first")]
+    DomainWithoutTokens,
+    #[error(
+        "{host} would serve the web UI, but '{app}' has a route for it; change that route or choose another domain"
+    )]
+    ApiHostTaken { host: String, app: crate::AppId },
     #[error("the secret '{0}' protects previews; change that first with `ekiden cluster settings set --preview-auth`")]
     SecretUsed(PathId),
     #[error(transparent)]
@@ -136,6 +148,11 @@ impl NodeDefaults {
         match change.preview_auth {
             Some(PreviewAuthChange::Require(method)) => new.previews.auth = Some(method),
             Some(PreviewAuthChange::Remove) => new.previews.auth = None,
+            None => {}
+        }
+        match change.domain {
+            Some(DomainChange::Use(domain)) => new.domain = Some(domain),
+            Some(DomainChange::Remove) => new.domain = None,
             None => {}
         }
         if let Some(allow) = change.preview_allow {

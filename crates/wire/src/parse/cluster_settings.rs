@@ -22,6 +22,7 @@ pub struct SettingsRequest {
     pub forget_store: Option<String>,
     pub preview_auth: Option<PreviewAuthChange>,
     pub preview_allow: Option<Vec<IpRange>>,
+    pub domain: Option<model::DomainChange>,
     pub notifications: NotificationsRequest,
 }
 
@@ -40,7 +41,16 @@ pub fn cluster_settings(body: &Map<String, Value>) -> Result<SettingsRequest, Pr
     let object = Object::root(body);
     object.check_known(
         &mut problems,
-        &["exec", "snapshotStore", "snapshotKeys", "forgetStore", "previewAuth", "previewAllow", "notifications"],
+        &[
+            "exec",
+            "snapshotStore",
+            "snapshotKeys",
+            "forgetStore",
+            "previewAuth",
+            "previewAllow",
+            "domain",
+            "notifications",
+        ],
     );
     let exec = object.boolean(&mut problems, "exec");
     let store = object.object(&mut problems, "snapshotStore").and_then(|object| store(&mut problems, &object));
@@ -54,11 +64,12 @@ pub fn cluster_settings(body: &Map<String, Value>) -> Result<SettingsRequest, Pr
     let preview_auth = object.object(&mut problems, "previewAuth");
     let preview_auth = preview_auth.and_then(|object| route_access::preview_auth(&mut problems, &object));
     let preview_allow = route_access::each(&mut problems, &object, "previewAllow");
+    let domain = super::domain::read(&mut problems, &object);
     let notifications = object.object(&mut problems, "notifications");
     let notifications = notifications.map(|object| notifications::read(&mut problems, &object)).unwrap_or_default();
     strict_result(
         problems,
-        SettingsRequest { exec, store, keys, forget_store, preview_auth, preview_allow, notifications },
+        SettingsRequest { exec, store, keys, forget_store, preview_auth, preview_allow, domain, notifications },
     )
 }
 

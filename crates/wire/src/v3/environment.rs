@@ -53,6 +53,9 @@ pub struct Environment {
     /// Whether its jobs and release commands may change the data that it shares.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub allow_base_migration: bool,
+    /// Whether it is a preview that gets no URLs, because the cluster has no domain.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_domain: bool,
 }
 
 /// Something that both an environment and its base use.

@@ -31,6 +31,10 @@ pub struct Session {
     /// Whether all servers and agents can pass input to a job. Absent if the caller has no access.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub can_attach: bool,
+    /// The URL of the web UI and the API under the cluster's domain, once it has a certificate. Absent if the caller has
+    /// no access.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public_url: Option<String>,
 }
 
 /// Body of `POST /v3/session`.

@@ -1,5 +1,6 @@
 //! The cluster settings.
 
+use super::domain::DomainSettings;
 use super::notification::{NotificationSettings, NotificationSettingsChange};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -25,6 +26,9 @@ pub struct ClusterSettings {
     /// The only client addresses and networks that reach them, if there are any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub preview_allow: Vec<String>,
+    /// The domain of the web UI, the API and previews.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub domain: Option<DomainSettings>,
     /// Where the cluster sends notifications.
     #[serde(default)]
     pub notifications: NotificationSettings,
@@ -115,6 +119,9 @@ pub struct ClusterSettingsChange {
     /// The only client addresses and networks that reach them. An empty list admits all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preview_allow: Option<Vec<String>>,
+    /// The domain of the web UI, the API and previews, such as `example.net`. `none` unsets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub domain: Option<String>,
     /// A change of the notification channels or the heartbeat.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub notifications: Option<NotificationSettingsChange>,

@@ -22,7 +22,8 @@ pub type Needs = BTreeMap<String, Need>;
 pub struct Need {
     /// Where it comes from, or why it cannot be obtained.
     pub source: Result<CertificateSource, Obstacle>,
-    /// The route hosts that it serves, each with its app. Empty for the previews' wildcard while there is no preview.
+    /// The route hosts that it serves, each with its app. Empty for the API's host, and for the previews' wildcard
+    /// while there is no preview.
     pub users: BTreeSet<(String, AppId)>,
 }
 
@@ -35,6 +36,12 @@ pub enum Obstacle {
          configuration, or give the route a certificate with `tls: {{ secret: NAME }}`"
     )]
     NoAcme,
+    /// No CA can sign the API's host.
+    #[error(
+        "the web UI's certificate needs an ACME CA: run `ekiden cluster create` again with `--acme-email ADDRESS`, or \
+         set `email` and `accept_terms` under [acme] in every server's configuration"
+    )]
+    NoAcmeForApi,
     /// The only CA is the local one.
     #[error(
         "the local CA signs only names under .localhost: use such a name, give the route a certificate with \
@@ -67,6 +74,7 @@ pub struct Inputs {
     /// Every change of a definition or a secret creates a version.
     newest_version: Version,
     format_version: u32,
+    api_host: Option<String>,
     preview_domain: Option<String>,
     preview_protection: model::gateway::PreviewProtection,
     certificates: Certificates,
@@ -78,7 +86,8 @@ impl Inputs {
         Self {
             newest_version: state.newest_version,
             format_version: state.format_version(),
-            preview_domain: state.settings.preview_domain.clone(),
+            api_host: state.api_host(),
+            preview_domain: state.preview_domain(),
             preview_protection: state.node_defaults.previews.clone(),
             certificates: state.certificates.clone(),
         }
@@ -132,7 +141,7 @@ pub fn needs(state: &State, now: Timestamp) -> Needs {
             need.users.insert((route.host, app.id.clone()));
         }
     }
-    if let Some(domain) = &state.settings().preview_domain {
+    if let Some(domain) = &state.preview_domain() {
         let name = format!("*.{domain}");
         let need = automatic(&name);
         if matches!(need.source, Ok(CertificateSource::Acme(_))) {
@@ -150,12 +159,17 @@ pub fn needs(state: &State, now: Timestamp) -> Needs {
         }
     }
     limit_previews(state, &mut needs, now);
+    // It is never covered by a wildcard, whose key may come from an app's secret.
+    if let Some(host) = state.api_host() {
+        let source = automatic_source(issuers, &host).map_err(|_| Obstacle::NoAcmeForApi);
+        needs.insert(host, Need { source, users: BTreeSet::new() });
+    }
     needs
 }
 
 /// Holds back the first certificates of previews beyond their weekly share. Renewals do not count against the CA's limit.
 fn limit_previews(state: &State, needs: &mut Needs, now: Timestamp) {
-    let Some(domain) = &state.settings().preview_domain else { return };
+    let Some(domain) = &state.preview_domain() else { return };
     let is_limited = |source: &CertificateSource| matches!(source, CertificateSource::Acme(directory) if directory.starts_with(LETS_ENCRYPT));
     // The certificates of removed previews stay stored until they expire.
     let records = &state.certificates.records;

@@ -1,5 +1,7 @@
 //! `ekiden cluster settings`.
 
+pub(crate) mod domain;
+
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
@@ -23,7 +25,7 @@ pub(super) const PATH: &str = "/v3/settings";
 pub enum Settings {
     /// Show the settings, and test the snapshot store on every node
     Show,
-    /// Send notifications, enable exec, set the snapshot store, or protect previews
+    /// Set the domain, send notifications, enable exec, set the snapshot store, or protect previews
     Set(Box<Set>),
 }
 
@@ -65,6 +67,9 @@ pub struct Set {
     /// Admit only these client addresses or networks to previews; `any` admits all
     #[arg(long, group = "change", value_name = "CIDR", value_delimiter = ',')]
     pub(crate) preview_allow: Vec<String>,
+    /// Serve the web UI and the API at ekiden.DOMAIN, and previews under preview.DOMAIN; `none` unsets it
+    #[arg(long, group = "change", value_name = "DOMAIN", value_parser = domain::parse)]
+    pub(crate) domain: Option<String>,
     /// Send notifications to a Slack, Discord, ntfy, SMTP or webhook URL; `-` asks for it, and `@FILE` reads it
     #[arg(long, group = "change", value_name = "URL")]
     pub(crate) notify: Option<String>,
@@ -86,7 +91,7 @@ pub struct Set {
     /// Report a problem as resolved once it has stayed away this long [default: 5m]
     #[arg(long, group = "change", value_name = "DURATION", value_parser = wire::time::parse_duration)]
     pub(crate) resolve_after: Option<Duration>,
-    /// Link to the web UI at this URL in notifications; `none` uses the leader's address
+    /// Link to the web UI at this URL in notifications; `none` uses the domain or the leader's address
     #[arg(long, group = "change", value_name = "URL")]
     pub(crate) ui_url: Option<String>,
     /// Set the store even if a node cannot write to it
@@ -99,6 +104,7 @@ Snapshots in earlier stores stay listed and restorable, and earlier keys still d
 
   ekiden cluster settings set --notify https://hooks.slack.com/services/T0/B0/KEY
   ekiden cluster settings set --notify - --channel on-call --severity critical
+  ekiden cluster settings set --domain example.net
   ekiden cluster settings set --exec
   ekiden cluster settings set --preview-auth basic:admin/preview-users
   ekiden cluster settings set --snapshot-store s3://backups/prod --region eu-central-1 \\
@@ -144,6 +150,7 @@ impl Set {
             snapshot_store: self.snapshot_store.as_ref().map(store),
             snapshot_keys: lines.filter(|line| !line.is_empty()).map(str::to_owned).collect(),
             forget_store: self.forget_store.clone(),
+            domain: self.domain.clone(),
             preview_auth: self
                 .preview_auth
                 .clone()
@@ -172,13 +179,16 @@ impl Set {
                 session.raw_error(line.as_bytes())?;
             }
         }
+        if self.domain.is_some() {
+            domain::print_next_steps(session, &after);
+        }
         if self.notify.is_some() {
             session.note("send a test message with `ekiden notification test`");
         }
-        if (ClusterSettingsChange { notifications: None, ..change }) != ClusterSettingsChange::default() {
+        if (ClusterSettingsChange { notifications: None, domain: None, ..change }) != ClusterSettingsChange::default() {
             return show(session).await;
         }
-        // Notifications change nothing on the nodes, so those are not tested.
+        // Notifications and the domain change nothing on the nodes, so those are not tested.
         if session.is_json() { session.json(&json) } else { session.card(&card(&after)) }
     }
 
@@ -300,6 +310,7 @@ fn card(settings: &ClusterSettings) -> Card {
     if !settings.preview_allow.is_empty() {
         card.field("preview allow", settings.preview_allow.join(", "));
     }
+    domain::add_fields(&mut card, settings);
     let notifications = &settings.notifications;
     if !notifications.channels.is_empty() {
         let names: Vec<&str> = notifications.channels.iter().map(|channel| channel.name.as_str()).collect();

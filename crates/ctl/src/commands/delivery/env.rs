@@ -104,6 +104,8 @@ pub(crate) async fn show(session: &mut Session<'_>, path: &str) -> Result<()> {
     if has_urls {
         let routes = urls::of(session, &[path]).await;
         urls::warn(session, &routes);
+    } else if environment.needs_domain {
+        session.note("previews have no URLs until an admin runs `ekiden cluster settings set --domain DOMAIN`");
     }
     print_shared(session, &environment);
     Ok(())

@@ -1,6 +1,7 @@
 //! `ekiden open`.
 
 use super::status;
+use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Kind, Result};
 use crate::text;
@@ -28,13 +29,22 @@ impl Open {
             (Some(id), _) => page_of(session, &text::app_id(id)).await,
             (None, None) => "apps".to_owned(),
         };
-        let address = format!("{}/ui/{page}", session.server()?);
+        let address = match public_url(session).await {
+            Some(url) => format!("{url}/ui/{page}"),
+            None => format!("{}/ui/{page}", session.server()?),
+        };
         session.data(&format!("{address}\n"))?;
         if !self.print && !session.browse(&address) {
             session.note("cannot open a browser on this host");
         }
         Ok(())
     }
+}
+
+/// Returns the URL under the cluster's domain, if it has a certificate.
+async fn public_url(session: &Session<'_>) -> Option<String> {
+    let (caller, _) = session.request::<wire::v3::Session>(Request::get("/v3/session")).await.ok()?;
+    caller.public_url.filter(|url| url.starts_with("https://"))
 }
 
 /// Returns an app's page. Any other ID is treated as a group, which opens the filtered app list.

@@ -2,12 +2,13 @@
 
 use super::local::LocalResponse;
 use crate::proxy::call::Port;
+use crate::proxy::certificates::ACME_ALPN;
 use crate::proxy::metrics::Rejection;
 use crate::proxy::shared::Shared;
 use crate::proxy::socket::{Io, Socket};
 use crate::proxy::view::Target;
 use http::StatusCode;
-use model::gateway::Route;
+use model::gateway::{Challenge, Route};
 use rustls::server::Acceptor;
 use std::io;
 use std::sync::Arc;
@@ -24,8 +25,12 @@ pub(super) const MISDIRECTED: LocalResponse = LocalResponse::Reject(
 
 /// Returns the passthrough route that a new connection asks for and its port, or `None` if the gateway terminates TLS.
 pub(super) async fn find(shared: &Shared, stream: &mut Socket<impl Io>) -> io::Result<Option<(Arc<Target>, Port)>> {
-    let Some(name) = server_name(stream).await? else { return Ok(None) };
+    let Some(Hello { name, is_acme }) = hello(stream).await? else { return Ok(None) };
     let view = shared.view.load();
+    // The cluster itself orders the certificate of the API's host.
+    if is_acme && matches!(view.table.challenges.get(&name), Some(Challenge::TlsAlpn(_))) {
+        return Ok(None);
+    }
     let target = view.router.root(name.trim_end_matches('.')).filter(|it| it.is_passthrough());
     Ok(target.and_then(|target| match &target.route {
         Some(Route::Http(route)) => Some((Arc::clone(target), Port::Declared(route.port))),
@@ -33,8 +38,16 @@ pub(super) async fn find(shared: &Shared, stream: &mut Socket<impl Io>) -> io::R
     }))
 }
 
-/// Returns the lowercase server name, which is empty if the client sent none, or `None` without a valid `ClientHello`.
-async fn server_name(stream: &mut Socket<impl Io>) -> io::Result<Option<String>> {
+/// What a `ClientHello` asks for.
+struct Hello {
+    /// The lowercase server name, which is empty if the client sent none.
+    name: String,
+    /// The client validates a TLS-ALPN-01 challenge.
+    is_acme: bool,
+}
+
+/// Returns `None` without a valid `ClientHello`.
+async fn hello(stream: &mut Socket<impl Io>) -> io::Result<Option<Hello>> {
     let (mut acceptor, mut parsed) = (Acceptor::default(), 0);
     while parsed < HELLO_BYTES_MAX {
         if parsed == stream.peeked().len() {
@@ -46,7 +59,10 @@ async fn server_name(stream: &mut Socket<impl Io>) -> io::Result<Option<String>>
         }
         match acceptor.accept() {
             Ok(Some(accepted)) => {
-                return Ok(Some(accepted.client_hello().server_name().unwrap_or_default().to_ascii_lowercase()));
+                let hello = accepted.client_hello();
+                let name = hello.server_name().unwrap_or_default().to_ascii_lowercase();
+                let is_acme = hello.alpn().into_iter().flatten().any(|protocol| protocol == ACME_ALPN);
+                return Ok(Some(Hello { name, is_acme }));
             }
             Ok(None) => {}
             Err(_) => break,

@@ -2,6 +2,7 @@
 
 use super::{acme, context};
 use crate::client::session::Session;
+use crate::commands::admin::settings::{Set, domain};
 use crate::commands::inspect::doctor::Doctor;
 use crate::error::{Error, Kind, Result};
 use crate::hosts::facts::Facts;
@@ -29,6 +30,9 @@ pub struct Create {
     /// The name of the cluster and of its context
     #[arg(long, default_value = "ekiden", value_parser = parse_name)]
     name: String,
+    /// Serve the web UI and the API at ekiden.DOMAIN, and previews under preview.DOMAIN; certificates need `--acme-email`
+    #[arg(long, value_name = "DOMAIN", value_parser = domain::parse)]
+    domain: Option<String>,
     /// Get certificates from Let's Encrypt with this contact address, and accept its terms of service
     #[arg(long, value_name = "ADDRESS", value_parser = parse_email)]
     acme_email: Option<String>,
@@ -48,9 +52,9 @@ pub struct Create {
 const AFTER_HELP: &str = "\
 Every host becomes a node with an edge gateway. With three or more hosts, the first three also run a server; otherwise \
 the first does. The command uses your `ssh` and its configuration. If it fails or you interrupt it, run it again. For \
-hosts that already form a cluster, it saves the context again, and sets the address of `--acme-email`.
+hosts that already form a cluster, it saves the context again, and applies `--domain` and `--acme-email`.
 
-Example: ekiden cluster create root@a root@b root@c --acme-email YOUR_ADDRESS";
+Example: ekiden cluster create root@a root@b root@c --domain example.net --acme-email YOUR_ADDRESS";
 
 fn parse_name(text: &str) -> Result<String, String> {
     let is_valid = (1..=63).contains(&text.len())
@@ -105,6 +109,8 @@ impl Create {
         };
         formed.await.map_err(host::resumable)?;
         let checked = Doctor::default().run(session).await;
+        // This follows the checks, because the certificate cannot be obtained before the DNS records exist.
+        self.set_domain(session).await?;
         session.note_toned("✓ ", Tone::Good, &format!("the context `{}` is selected: {}", self.name, first.url()));
         session.warn_if_context_overridden();
         session.warn_if_token_overridden();
@@ -143,6 +149,7 @@ impl Create {
             ));
         }
         acme::apply(session, &acme_edits, settings).await.map_err(host::resumable)?;
+        self.set_domain(session).await?;
         session.note_toned(
             "✓ ",
             Tone::Good,
@@ -151,6 +158,13 @@ impl Create {
         session.warn_if_context_overridden();
         session.warn_if_token_overridden();
         Ok(())
+    }
+
+    async fn set_domain(&self, session: &mut Session<'_>) -> Result<()> {
+        if self.domain.is_none() {
+            return Ok(());
+        }
+        Set { domain: self.domain.clone(), ..Set::default() }.run(session).await.map_err(host::resumable)
     }
 
     fn server_settings(&self, session: &Session<'_>) -> Result<ServerSettings> {
