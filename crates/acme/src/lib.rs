@@ -5,7 +5,7 @@
 //! | `config`, `error` | Settings and failures |
 //! | `client`, `order` | ACME accounts and orders, on `instant-acme` |
 //! | `transport` | HTTP to the CA |
-//! | `dns` | DNS-01 records, by RFC 2136 or a hook |
+//! | `dns` | DNS-01 records and the edges' address records, by RFC 2136 or a hook |
 //! | `local` | The CA of `ekiden dev` |
 //! | `pem` | Checks on a chain and its key |
 

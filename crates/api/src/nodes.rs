@@ -4,6 +4,7 @@ pub(crate) mod breaker;
 pub(crate) mod consolidation;
 pub(crate) mod cordons;
 mod domain;
+mod edge_dns;
 pub(crate) mod inventory;
 mod notifications;
 pub(crate) mod orphans;

@@ -584,6 +584,10 @@ impl ControlPlane for FakeControlPlane {
         Some(Plaintext::new(sealed.as_bytes().iter().map(|byte| !byte).collect::<Vec<u8>>()))
     }
 
+    fn decrypt_dns_secret(&self, sealed: &Ciphertext) -> Option<Plaintext> {
+        self.decrypt_notification_secret(sealed)
+    }
+
     fn sign_route_session(&self, message: &[u8]) -> Result<Vec<u8>, String> {
         Ok(message.to_vec())
     }

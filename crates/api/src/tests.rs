@@ -13,6 +13,7 @@ mod deployments;
 mod documented;
 mod domain;
 mod draining;
+mod edge_dns;
 mod harness;
 mod ingress;
 pub(crate) mod input;

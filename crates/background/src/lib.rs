@@ -15,6 +15,7 @@
 //! | [`node_loss`] | The leader | Restores apps whose node stays lost, if they ask for it |
 //! | [`problem_list`] | The leader | Collects observations, and computes the list of problems |
 //! | [`notifications`] | The leader | Sends notifications and the heartbeat |
+//! | [`edge_dns`] | The leader | Keeps the addresses of the working edges in DNS |
 //! | [`stale_registrations`] | The leader | Removes the Consul registrations of lost nodes |
 //! | [`annotations`] | Every server; only the leader posts | Posts finished deployments to Grafana |
 //! | [`archive`] | Every server | Appends finished deployments to its disk |
@@ -32,6 +33,7 @@ pub mod canaries;
 pub mod cluster_backups;
 pub mod cost;
 pub mod data_backups;
+pub mod edge_dns;
 mod error;
 pub mod idleness;
 pub mod image_copies;
@@ -80,6 +82,7 @@ pub struct TaskResults {
     pub monitors: Monitors,
     pub problems: Problems,
     pub deliveries: Deliveries,
+    pub edge_records: edge_dns::EdgeRecords,
     /// This server's scheduled backups. If `None`, snapshots are only taken on request.
     pub cluster_backups: Option<Backups>,
 }
@@ -117,6 +120,7 @@ pub fn start(control: impl ControlPlane, config: Config, results: &TaskResults) 
     runner.spawn(NodeLossTask::new(handle()));
     runner.spawn(ImageCopyTask::new(handle()));
     runner.spawn(ImageSweepTask::new(handle()));
+    runner.spawn(edge_dns::EdgeDnsTask::new(handle(), results.edge_records.clone()));
     let sender = Sender::new(handle(), results.deliveries.clone(), config.origin);
     runner.spawn(NotificationTask::new(sender.clone(), results.problems.clone()));
     runner.spawn(HeartbeatTask::new(sender));

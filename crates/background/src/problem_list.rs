@@ -135,6 +135,7 @@ impl ProblemTask {
             outcomes: self.control.outcomes(),
             backups: backups.into_iter().map(|(app, report)| (app.id.clone(), report)).collect(),
             volume_usage: self.results.volume_usages.observed(),
+            edge_dns_error: self.results.edge_records.error(state),
             channel_errors: self.results.deliveries.channel_errors(state),
             heartbeat_error: self.results.deliveries.heartbeat_error(state),
             ..probed

@@ -19,6 +19,7 @@
 //! | [`copies`] | Copying apps into environments |
 //! | [`cost`] | What apps cost, and budgets |
 //! | [`routing_table`] | The table that gateways serve |
+//! | [`edge_dns`] | Which edges belong in DNS |
 //! | [`restored`] | Restoring the state from a backup |
 //! | [`recovery`] | Data that apps cannot reach, and how to get it back |
 //! | [`node_loss`] | Restoring an app whose node stays lost |
@@ -41,6 +42,7 @@ pub mod autoscale;
 pub mod backups;
 pub mod copies;
 pub mod cost;
+pub mod edge_dns;
 pub mod idleness;
 pub mod image_copies;
 pub mod liveness;

@@ -108,6 +108,9 @@ pub trait ControlPlane: Send + Sync + 'static {
     /// Decrypts the URL or signing secret of a notification channel or the heartbeat. It cannot decrypt other secrets.
     fn decrypt_notification_secret(&self, sealed: &Ciphertext) -> Option<Plaintext>;
 
+    /// Decrypts the credentials for the edges' DNS records. It cannot decrypt other secrets.
+    fn decrypt_dns_secret(&self, sealed: &Ciphertext) -> Option<Plaintext>;
+
     /// Signs the session of a route's visitor, which edges then accept.
     ///
     /// # Errors

@@ -9,7 +9,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Follows the cluster state forever. After a failure, the previous certificate stays.
 pub(crate) async fn follow(control: Control, certificate: Certificate) {
-    let (mut presented, mut failure) = (None, None);
+    let (mut presented, mut failure) = (None::<HostCertificate>, None::<String>);
     loop {
         let result = current(&control).await.and_then(|new| {
             if new != presented {

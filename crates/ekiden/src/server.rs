@@ -103,6 +103,7 @@ pub(crate) async fn run(
     if let Some(own) = config.member.members.get(&config.member.id) {
         identity.save_address(&own.link).context("cannot store this server's advertised address")?;
     }
+    let edge_records = background::edge_dns::EdgeRecords::new(config.member.certificates.acme.as_ref());
     let server = Server::start(config.member, identity, link, &registry)?;
     let scheme = if certificate.is_some() { "https" } else { "http" };
     tracing::info!(api = format!("{scheme}://{}", config.listen), link = %config.rpc_listen, "server started");
@@ -124,7 +125,7 @@ pub(crate) async fn run(
         first_token,
         is_secure: certificate.is_some(),
         cluster,
-        tasks: TaskResults { cluster_backups, ..TaskResults::default() },
+        tasks: TaskResults { edge_records, cluster_backups, ..TaskResults::default() },
         ..api::Config::default()
     };
     server.serve((http, certificate), config, tasks, &registry, shutdown).await

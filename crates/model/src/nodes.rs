@@ -3,6 +3,7 @@
 mod cordon;
 mod defaults;
 mod domain;
+mod edge_dns;
 mod node;
 mod node_condition;
 mod node_trust;
@@ -13,6 +14,7 @@ pub use defaults::{
     SnapshotKeySetting, StoreChange, StoreLocation, StoreSetting, snapshot_key_id,
 };
 pub use domain::{Domain, DomainChange};
+pub use edge_dns::{EdgeDns, EdgeDnsChange, EdgeDnsProvider, PUBLIC_IP_ATTRIBUTE, TsigKey};
 pub use node::attribute;
 pub use node::{Node, NodeDescription, NodeStatus, PortHolders, PortRange};
 pub use node_condition::NodeCondition;

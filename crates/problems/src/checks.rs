@@ -7,6 +7,7 @@ mod budgets;
 mod capacity;
 mod certificates;
 mod deployments;
+mod edge_dns;
 mod isolation;
 mod nodes;
 mod notifications;
@@ -46,6 +47,7 @@ pub fn problems(state: &State, observations: &Observations, now: ClusterTime) ->
     capacity::check(input, &mut found);
     certificates::check(input, &mut found);
     deployments::check(input, &mut found);
+    edge_dns::check(input, &mut found);
     isolation::check(input, &mut found);
     recovery::check(input, &mut found);
     routes::check(input, &mut found);

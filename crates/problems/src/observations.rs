@@ -23,6 +23,8 @@ pub struct Observations {
     pub gateways: GatewayActivity,
     /// The results of the agents' and gateways' probes, each with its age.
     pub outcomes: model::outcomes::Outcomes,
+    /// Why the last update of the edges' DNS records failed, if it did.
+    pub edge_dns_error: Option<String>,
     /// Why the last attempt to reach each notification channel failed, if it did.
     pub channel_errors: BTreeMap<String, String>,
     pub heartbeat_error: Option<String>,

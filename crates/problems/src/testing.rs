@@ -2,6 +2,7 @@
 
 mod apps;
 mod data;
+mod edge_dns;
 mod nodes;
 mod notifications;
 mod operations;
@@ -25,6 +26,7 @@ pub fn scenario(kind: Kind) -> Scenario {
     let mut recipes: Vec<Recipe> = Vec::new();
     recipes.extend([apps::RECIPES, data::RECIPES, nodes::RECIPES, routes::RECIPES, servers::RECIPES].concat());
     // Each module of checks has its recipes in a module of the same name.
+    recipes.extend(edge_dns::RECIPES);
     recipes.extend(operations::RECIPES);
     recipes.extend(outcomes::RECIPES);
     recipes.extend(notifications::RECIPES);

@@ -552,6 +552,10 @@ impl ControlPlane for Control {
         self.hub().vault().decrypt(&model::notification::secret_path(), sealed)
     }
 
+    fn decrypt_dns_secret(&self, sealed: &Ciphertext) -> Option<Plaintext> {
+        self.hub().vault().decrypt(&model::EdgeDns::secret_path(), sealed)
+    }
+
     fn sign_route_session(&self, message: &[u8]) -> Result<Vec<u8>, String> {
         self.hub().vault().sign(message)
     }

@@ -77,6 +77,9 @@ pub fn undecryptable_secrets(state: &State, keys: &Keyring) -> Vec<String> {
     });
     let mut names: Vec<String> = closed.map(|secret| secret.path.to_string()).collect();
     names.extend(certificates.map(|(name, _)| format!("the certificate for {name}")));
+    if state.node_defaults().edge_dns.secret().is_some_and(|sealed| !opens(&model::EdgeDns::secret_path(), sealed)) {
+        names.push("the credentials for the edges' DNS records".to_owned());
+    }
     if !state.node_defaults().notifications.secrets().all(|sealed| opens(&model::notification::secret_path(), sealed)) {
         names.push("the URLs of notifications".to_owned());
     }

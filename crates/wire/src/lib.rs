@@ -33,6 +33,7 @@ pub mod work;
 pub mod user;
 
 pub use model::FORMAT_VERSION;
+pub use model::PUBLIC_IP_ATTRIBUTE;
 pub use model::Redactor;
 
 #[cfg(any(test, feature = "testing"))]

@@ -228,6 +228,9 @@ kinds! {
     /// A route depends on a gateway that is down.
     RouteImpaired("route-impaired", Warning, "routes", "route-impaired", hold_s: 15);
 
+    /// The edges' DNS records cannot be kept up to date.
+    EdgeDnsFailing("edge-dns-failing", Warning, "routes", "edge-dns-failing", hold_s: 15);
+
     /// A notification channel fails.
     NotificationFailing("notification-failing", Warning, "notifications", "notification-failing", hold_s: 60);
     /// The heartbeat URL cannot be reached.

@@ -14,6 +14,7 @@ mod deployment;
 mod diagnostics;
 mod directory;
 mod domain;
+mod edge_dns;
 mod environment;
 mod event;
 mod exec;
@@ -70,6 +71,7 @@ pub use directory::{
     AppliedDirectory, AppliedDirectoryList, ApplyPlan, Drift, DriftChange, DroppedObject, PlannedObject,
 };
 pub use domain::DomainSettings;
+pub use edge_dns::{EdgeDnsSettings, EdgeDnsSettingsChange};
 pub use environment::{CopyRequest, Environment, EnvironmentApp, EnvironmentList, EnvironmentRequest, SharedResource};
 pub use event::{ClusterEvent, StreamUpdate};
 pub use exec::{ExecResult, TerminalSize};

@@ -2,6 +2,7 @@
 
 mod ca;
 mod domain;
+mod edge_dns;
 
 use crate::harness::app::with;
 use crate::harness::cluster::{list, text};

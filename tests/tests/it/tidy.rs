@@ -41,6 +41,7 @@ const EDGES: [(&str, &[&str]); 27] = [
     (
         "background",
         &[
+            "acme",
             "cluster",
             "consul-agent",
             "control",

@@ -4,8 +4,10 @@ use hickory_net::client::{Client, ClientHandle};
 use hickory_net::runtime::TokioRuntimeProvider;
 use hickory_net::tcp::TcpClientStream;
 use hickory_net::xfer::DnsMultiplexer;
-use hickory_proto::op::DnsResponse;
+use hickory_proto::op::{DnsResponse, ResponseCode};
 use hickory_proto::rr::{DNSClass, Name, RData, Record, RecordType, TSigner};
+use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::time::Duration;
 
 /// Timeout for connecting, and for each response.
@@ -43,6 +45,22 @@ impl Connection {
         let response = self.query(parse_name(name)?, RecordType::TXT).await?;
         let value = |it: &Record| if let RData::TXT(txt) = &it.data { Some(txt.txt_data.concat()) } else { None };
         Ok(response.answers.iter().filter_map(value).collect())
+    }
+
+    /// Returns the addresses in a name's A and AAAA records.
+    pub(super) async fn addresses(&mut self, name: &Name) -> Result<BTreeSet<IpAddr>, String> {
+        let mut addresses = BTreeSet::new();
+        for kind in [RecordType::A, RecordType::AAAA] {
+            let response = self.query(name.clone(), kind).await?;
+            if !matches!(response.response_code, ResponseCode::NoError | ResponseCode::NXDomain) {
+                return Err(format!("it responded with \"{}\"; check that it serves the zone", response.response_code));
+            }
+            if response.answers.iter().any(|record| record.record_type() == RecordType::CNAME) {
+                return Err("the name is a CNAME; manage its target instead".to_owned());
+            }
+            addresses.extend(response.answers.iter().filter_map(|record| record.data.ip_addr()));
+        }
+        Ok(addresses)
     }
 
     /// Returns the zone that contains a name.

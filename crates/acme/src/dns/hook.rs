@@ -1,10 +1,11 @@
-//! Runs an operator's command that changes TXT records.
+//! Runs an operator's command that changes DNS records.
 
+use std::net::IpAddr;
 use std::process::Stdio;
 use std::time::Duration;
 use tokio::process::Command;
 
-/// A command that gets three more arguments: `present` or `cleanup`, the record's name, and its value.
+/// A command that gets three more arguments: the action, the record's name, and its value.
 #[derive(Clone, Debug)]
 pub struct Hook {
     /// The executable. No shell is involved.
@@ -16,6 +17,14 @@ pub struct Hook {
 }
 
 impl Hook {
+    /// Adds or removes one A or AAAA record.
+    ///
+    /// # Errors
+    /// Returns a message for the operator.
+    pub async fn change_address(&self, add: bool, name: &str, address: IpAddr) -> Result<(), String> {
+        self.run([if add { "add-address" } else { "remove-address" }, &format!("{name}."), &address.to_string()]).await
+    }
+
     pub(super) async fn run(&self, arguments: [&str; 3]) -> Result<(), String> {
         let mut command = Command::new(&self.program);
         command.args(&self.arguments).args(arguments).stdin(Stdio::null()).kill_on_drop(true);

@@ -225,11 +225,13 @@ const SETTINGS_CHANGE: Action = Action {
     access: Access::ClusterWide(Role::Admin),
     handler: |api, request| Box::pin(settings::change(api, request)),
     describe: || {
-        endpoint_spec("Changes the cluster settings: the domain, exec, the snapshot store, previews and notifications")
-            .query(&[flag("force", "Set the store even if a node cannot write to it.")])
-            .request_body(Schema::of::<v3::ClusterSettingsChange>())
-            .responses(200, "The new settings.", Schema::of::<v3::ClusterSettings>())
-            .errors(&[404, 409])
+        endpoint_spec(
+            "Changes the cluster settings: the domain, DNS, exec, the snapshot store, previews and notifications",
+        )
+        .query(&[flag("force", "Set the store even if a node cannot write to it.")])
+        .request_body(Schema::of::<v3::ClusterSettingsChange>())
+        .responses(200, "The new settings.", Schema::of::<v3::ClusterSettings>())
+        .errors(&[404, 409])
     },
 };
 

@@ -1,6 +1,6 @@
 //! Shows and changes the cluster settings. Their secrets are encrypted on arrival and never returned.
 
-use super::{domain, notifications};
+use super::{domain, edge_dns, notifications};
 use crate::context::Api;
 use crate::route_auth;
 use crate::transport::error::Error;
@@ -40,6 +40,8 @@ pub(crate) async fn change(api: &Api, request: &Request) -> Result<Response, Err
     let state = api.state().await?;
     let mut prepared = notifications::prepare(api, &state, &requested.notifications)?;
     let change = DefaultsChange { notifications: prepared.changes, ..encrypt(api, &requested)? };
+    let change = DefaultsChange { edge_dns: edge_dns::prepare(api, &state, &requested.edge_dns)?, ..change };
+    edge_dns::test(api, &state, &requested.edge_dns, &change).await?;
     // Nodes are not asked about a change that would be rejected anyway.
     state.node_defaults().changed(change.clone()).map_err(|error| Error::Argument(error.to_string()))?;
     if let Some(PreviewAuthChange::Require(method)) = &change.preview_auth {
@@ -136,6 +138,7 @@ fn render(api: &Api, state: &State, checked: Vec<Checked>) -> v3::ClusterSetting
         preview_auth: defaults.previews.auth.as_ref().map(render_auth),
         preview_allow: defaults.previews.allow.iter().map(ToString::to_string).collect(),
         domain: domain::render(api, state),
+        edge_dns: edge_dns::render(api, state),
         notifications: notifications::render(api, state),
         nodes: checked.into_iter().map(|checked| render_node(defaults, checked)).collect(),
     }

@@ -181,7 +181,9 @@ fn rejection_code(rejected: &Rejected) -> Code {
             Code::SecretUsed
         }
         Rejected::InvalidDefaults(model::DefaultsError::ApiHostTaken { .. }) => Code::RouteTaken,
-        Rejected::InvalidDefaults(model::DefaultsError::DomainWithoutTokens) => Code::Invalid,
+        Rejected::InvalidDefaults(model::DefaultsError::DomainWithoutTokens | model::DefaultsError::NoDnsNames) => {
+            Code::Invalid
+        }
         Rejected::TooManySecrets => Code::TooManySecrets,
         Rejected::FormatNotEnabled => Code::UpgradeRequired,
         Rejected::FormerMember { .. }

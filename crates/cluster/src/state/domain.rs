@@ -40,7 +40,11 @@ impl State {
     ///
     /// The domain's wildcard stops matching a name while a DNS-01 record exists below it, so each is listed.
     pub fn dns_names(&self) -> Vec<String> {
-        let Some(domain) = &self.node_defaults.domain else { return Vec::new() };
+        self.dns_names_with(&self.node_defaults)
+    }
+
+    pub(crate) fn dns_names_with(&self, defaults: &NodeDefaults) -> Vec<String> {
+        let Some(domain) = &defaults.domain else { return Vec::new() };
         let previews = self.settings.preview_domain.is_none().then(|| format!("*.{}", domain.preview_domain()));
         [domain.api_host(), format!("*.{domain}")].into_iter().chain(previews).collect()
     }

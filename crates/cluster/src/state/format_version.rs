@@ -224,7 +224,7 @@ pub const STORED_IMAGES: Capability = Capability(12);
 /// Adds the cluster settings.
 const NODE_DEFAULTS: Capability = Capability(12);
 
-/// Adds the cluster's domain.
+/// Adds the cluster's domain, and the settings for the edges' DNS records.
 const DOMAIN: Capability = Capability(13);
 
 /// Adds notification channels and their ledgers.
@@ -289,7 +289,7 @@ impl Command {
             }
             Self::PutEnvironment { options, .. } if options.allows_base_migration.is_some() => PREVIEW_JOBS,
             Self::SetMaintenance { .. } => ROUTE_OPTIONS,
-            Self::SetNodeDefaults { change } if change.domain.is_some() => DOMAIN,
+            Self::SetNodeDefaults { change } if change.domain.is_some() || !change.edge_dns.is_empty() => DOMAIN,
             Self::ChangeLedger { .. } => NOTIFICATIONS,
             Self::SetNodeDefaults { change } if !change.notifications.is_empty() => NOTIFICATIONS,
             Self::SetNodeDefaults { .. } => NODE_DEFAULTS,

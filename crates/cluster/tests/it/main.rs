@@ -8,6 +8,7 @@ mod deployments;
 mod diagnostics;
 mod domain;
 mod dropped_settings;
+mod edge_dns;
 mod environments;
 mod format_versions;
 mod job_runs;

@@ -72,6 +72,7 @@ impl Replacement {
         let id = server.map(|server| server.id.ok_or_else(unknown)).transpose()?;
         let mut attributes = node.attributes.clone();
         attributes.remove(SSH_ATTRIBUTE);
+        attributes.remove(wire::PUBLIC_IP_ATTRIBUTE);
         Ok(Self {
             roles: Roles { is_server, is_edge: is_approved_edge(&machine) },
             attributes,

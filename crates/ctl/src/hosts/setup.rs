@@ -25,7 +25,7 @@ pub(crate) struct Assignment<'a> {
     /// The address for traffic within the cluster.
     pub(crate) address: String,
     pub(crate) roles: Roles,
-    /// The attributes of its node, apart from `ssh`.
+    /// The attributes of its node, apart from `ssh` and `public_ip`.
     pub(crate) attributes: BTreeMap<String, String>,
     /// What to install, unless Ekiden is installed.
     pub(crate) package: Option<&'a Package>,
@@ -221,9 +221,12 @@ pub(crate) async fn print_dns_records(session: &mut Session<'_>, plan: &[Assignm
     let addresses: Vec<Ipv4Addr> =
         edges.clone().filter_map(|it| network::public_address(&it.host.facts, it.host.ssh.address)).collect();
     let settings = crate::commands::admin::settings::fetch(session, false).await.unwrap_or_default().0;
-    let (heading, names) = match settings.domain {
-        Some(domain) => ("create these DNS records:", domain.dns_names),
-        None => (
+    let (heading, names) = match (settings.edge_dns, settings.domain) {
+        (Some(dns), _) => {
+            ("the cluster adds these DNS records, and AAAA records only to names that have one:", dns.names)
+        }
+        (None, Some(domain)) => ("create these DNS records:", domain.dns_names),
+        (None, None) => (
             "create these DNS records, with your own domain or the host names of your apps:",
             vec!["*.example.com".to_owned()],
         ),
@@ -307,11 +310,19 @@ impl<'a> Assignment<'a> {
             .call("configure_server", [config::server(&settings.table, self.location(), &external)])
     }
 
+    /// Returns the addresses for the DNS records of an edge, separated by commas.
+    fn public_addresses(&self) -> Option<String> {
+        let Host { ssh, facts } = self.host;
+        let ipv4 = network::public_address(facts, ssh.address).filter(|_| self.roles.is_edge)?;
+        Some(network::public_ipv6(facts).map_or_else(|| ipv4.to_string(), |ipv6| format!("{ipv4},{ipv6}")))
+    }
+
     async fn start_node(&self, seed: &Seed<'_>, servers: &[String]) -> Result<()> {
         let mut script = Script::changing(&[script::NODE]);
         if !self.host.facts.is_node {
             let (location, mut attributes) = (self.location(), self.attributes.clone());
             attributes.insert(config::SSH_ATTRIBUTE.to_owned(), self.host.ssh.target.to_string());
+            attributes.extend(self.public_addresses().map(|list| (wire::PUBLIC_IP_ATTRIBUTE.to_owned(), list)));
             let agent = config::agent(self.name(), &self.address, location.publish_address(), servers, attributes);
             let gateway =
                 config::gateway(location, self.roles.is_edge, network::public_ipv6(&self.host.facts).is_some());

@@ -69,6 +69,13 @@ in your provider's firewall or security group, allow TCP 80 and 443 from anywher
 }
 
 #[tokio::test]
+async fn rejects_an_invalid_domain_before_it_connects() {
+    let hosts = Hosts::new(&[("a", "")]);
+    let seen = hosts.run("", "cluster create root@a --domain https://example.net").await;
+    assert!(seen.contains("without a scheme") && !hosts.dir.path().join("ssh.log").exists(), "{seen}");
+}
+
+#[tokio::test]
 async fn names_every_unreachable_host_before_any_change() {
     let hosts = Hosts::new(&[("a", "")]);
     check(
@@ -269,6 +276,16 @@ async fn replace_gives_a_new_host_the_name_the_attributes_and_the_server() {
     for line in ["name = \"c\"", "rack = \"r1\"", "ssh = \"root@d\""] {
         assert!(scripts.contains(line), "{line}");
     }
+}
+
+#[tokio::test]
+async fn new_edge_gets_its_public_address_as_an_attribute() {
+    let hosts = Hosts::new(&[("a", "role=server\nrole=agent"), ("d", "ipv6=2001:db8::2")]);
+    // The command stops before it tries the edge's public ports.
+    hosts.write("d.fails", "start_node");
+    let seen = hosts.run(cluster().url(), "node add root@d").await;
+    let scripts = fs::read_to_string(hosts.dir.path().join("d.scripts")).unwrap();
+    assert!(scripts.contains("public_ip = \"203.0.113.2,2001:db8::2\""), "{seen}");
 }
 
 #[tokio::test]

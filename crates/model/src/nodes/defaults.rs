@@ -1,6 +1,7 @@
 //! The cluster settings: what applies to every node whose own configuration does not override it.
 
 use super::domain::{Domain, DomainChange};
+use super::edge_dns::{EdgeDns, EdgeDnsChange};
 use crate::gateway::{AuthMethod, IpRange, PreviewProtection};
 use crate::notification::{ChannelError, NotificationChange, NotificationSettings};
 use crate::{Ciphertext, NodeDescription, PathId};
@@ -39,6 +40,9 @@ pub struct NodeDefaults {
     /// The domain of the web UI, the API and previews.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub domain: Option<Domain>,
+    /// Only the servers use this; agents never receive it.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub edge_dns: EdgeDns,
     /// Only the servers use these; agents never receive them.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub notifications: NotificationSettings,
@@ -87,6 +91,8 @@ pub struct DefaultsChange {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub domain: Option<DomainChange>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub edge_dns: Vec<EdgeDnsChange>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notifications: Vec<NotificationChange>,
 }
 
@@ -120,6 +126,8 @@ pub enum DefaultsError {
     TooManyKeys,
     #[error("a domain opens the API to the edges' clients, so it needs tokens; run `ekiden auth token create` first")]
     DomainWithoutTokens,
+    #[error("the edges' DNS records need names: set `--domain` or `--dns-names`, or use `--edge-dns none`")]
+    NoDnsNames,
     #[error(
         "{host} would serve the web UI, but '{app}' has a route for it; change that route or choose another domain"
     )]
@@ -154,6 +162,12 @@ impl NodeDefaults {
             Some(DomainChange::Use(domain)) => new.domain = Some(domain),
             Some(DomainChange::Remove) => new.domain = None,
             None => {}
+        }
+        for change in change.edge_dns {
+            new.edge_dns.apply(change);
+        }
+        if new.edge_dns.provider.is_some() && new.edge_dns.names.is_empty() && new.domain.is_none() {
+            return Err(DefaultsError::NoDnsNames);
         }
         if let Some(allow) = change.preview_allow {
             new.previews.allow = allow;

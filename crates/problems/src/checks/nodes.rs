@@ -60,7 +60,8 @@ fn lost(Input { state, .. }: Input<'_>, node: &Node) -> Problem {
         .fix(Fix::inspect(format!("ekiden explain {id}")));
     // A node gets this suffix when another one takes its name.
     let is_replaced = id.as_str().ends_with(&format!(".{:016x}", node.description.agent));
-    if !is_replaced && state.edges().any(|edge| edge == node.description.agent) {
+    let is_dns_manual = state.node_defaults().edge_dns.provider.is_none();
+    if !is_replaced && is_dns_manual && state.edges().any(|edge| edge == node.description.agent) {
         problem = problem.fix(Fix::manual("until it is back, remove its address from your DNS records"));
     }
     if !is_replaced {

@@ -23,6 +23,7 @@ pub struct SettingsRequest {
     pub preview_auth: Option<PreviewAuthChange>,
     pub preview_allow: Option<Vec<IpRange>>,
     pub domain: Option<model::DomainChange>,
+    pub edge_dns: super::EdgeDnsRequest,
     pub notifications: NotificationsRequest,
 }
 
@@ -49,6 +50,7 @@ pub fn cluster_settings(body: &Map<String, Value>) -> Result<SettingsRequest, Pr
             "previewAuth",
             "previewAllow",
             "domain",
+            "edgeDns",
             "notifications",
         ],
     );
@@ -65,11 +67,22 @@ pub fn cluster_settings(body: &Map<String, Value>) -> Result<SettingsRequest, Pr
     let preview_auth = preview_auth.and_then(|object| route_access::preview_auth(&mut problems, &object));
     let preview_allow = route_access::each(&mut problems, &object, "previewAllow");
     let domain = super::domain::read(&mut problems, &object);
+    let edge_dns = super::edge_dns::read(&mut problems, &object);
     let notifications = object.object(&mut problems, "notifications");
     let notifications = notifications.map(|object| notifications::read(&mut problems, &object)).unwrap_or_default();
     strict_result(
         problems,
-        SettingsRequest { exec, store, keys, forget_store, preview_auth, preview_allow, domain, notifications },
+        SettingsRequest {
+            exec,
+            store,
+            keys,
+            forget_store,
+            preview_auth,
+            preview_allow,
+            domain,
+            edge_dns,
+            notifications,
+        },
     )
 }
 

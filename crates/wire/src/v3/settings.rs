@@ -1,6 +1,7 @@
 //! The cluster settings.
 
 use super::domain::DomainSettings;
+use super::edge_dns::{EdgeDnsSettings, EdgeDnsSettingsChange};
 use super::notification::{NotificationSettings, NotificationSettingsChange};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -29,6 +30,9 @@ pub struct ClusterSettings {
     /// The domain of the web UI, the API and previews.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub domain: Option<DomainSettings>,
+    /// How the cluster keeps its working edges in DNS, if it does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edge_dns: Option<EdgeDnsSettings>,
     /// Where the cluster sends notifications.
     #[serde(default)]
     pub notifications: NotificationSettings,
@@ -122,6 +126,9 @@ pub struct ClusterSettingsChange {
     /// The domain of the web UI, the API and previews, such as `example.net`. `none` unsets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub domain: Option<String>,
+    /// A change of how the cluster keeps its working edges in DNS.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edge_dns: Option<EdgeDnsSettingsChange>,
     /// A change of the notification channels or the heartbeat.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub notifications: Option<NotificationSettingsChange>,

@@ -18,7 +18,7 @@ pub(super) struct Ca {
     /// The ports on which the CA validates HTTP-01 and TLS-ALPN-01.
     pub(super) edge_ports: [u16; 2],
     directory_port: u16,
-    dns_port: u16,
+    pub(super) dns_port: u16,
     pub(super) scratch: Scratch,
 }
 

@@ -1,6 +1,7 @@
 //! `ekiden cluster settings`.
 
 pub(crate) mod domain;
+mod edge_dns;
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -70,6 +71,8 @@ pub struct Set {
     /// Serve the web UI and the API at ekiden.DOMAIN, and previews under preview.DOMAIN; `none` unsets it
     #[arg(long, group = "change", value_name = "DOMAIN", value_parser = domain::parse)]
     pub(crate) domain: Option<String>,
+    #[command(flatten)]
+    pub(crate) dns: edge_dns::EdgeDnsOptions,
     /// Send notifications to a Slack, Discord, ntfy, SMTP or webhook URL; `-` asks for it, and `@FILE` reads it
     #[arg(long, group = "change", value_name = "URL")]
     pub(crate) notify: Option<String>,
@@ -105,6 +108,7 @@ Snapshots in earlier stores stay listed and restorable, and earlier keys still d
   ekiden cluster settings set --notify https://hooks.slack.com/services/T0/B0/KEY
   ekiden cluster settings set --notify - --channel on-call --severity critical
   ekiden cluster settings set --domain example.net
+  ekiden cluster settings set --edge-dns cloudflare --dns-secret-file FILE
   ekiden cluster settings set --exec
   ekiden cluster settings set --preview-auth basic:admin/preview-users
   ekiden cluster settings set --snapshot-store s3://backups/prod --region eu-central-1 \\
@@ -151,6 +155,7 @@ impl Set {
             snapshot_keys: lines.filter(|line| !line.is_empty()).map(str::to_owned).collect(),
             forget_store: self.forget_store.clone(),
             domain: self.domain.clone(),
+            edge_dns: self.dns.change(session)?,
             preview_auth: self
                 .preview_auth
                 .clone()
@@ -185,10 +190,12 @@ impl Set {
         if self.notify.is_some() {
             session.note("send a test message with `ekiden notification test`");
         }
-        if (ClusterSettingsChange { notifications: None, domain: None, ..change }) != ClusterSettingsChange::default() {
+        if (ClusterSettingsChange { notifications: None, domain: None, edge_dns: None, ..change })
+            != ClusterSettingsChange::default()
+        {
             return show(session).await;
         }
-        // Notifications and the domain change nothing on the nodes, so those are not tested.
+        // Notifications, the domain and DNS change nothing on the nodes, so those are not tested.
         if session.is_json() { session.json(&json) } else { session.card(&card(&after)) }
     }
 
@@ -311,6 +318,7 @@ fn card(settings: &ClusterSettings) -> Card {
         card.field("preview allow", settings.preview_allow.join(", "));
     }
     domain::add_fields(&mut card, settings);
+    edge_dns::add_fields(&mut card, settings);
     let notifications = &settings.notifications;
     if !notifications.channels.is_empty() {
         let names: Vec<&str> = notifications.channels.iter().map(|channel| channel.name.as_str()).collect();
