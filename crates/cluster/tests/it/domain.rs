@@ -46,8 +46,8 @@ fn route(cluster: &mut Cluster, host: &str) -> Result<Applied, Rejected> {
 #[test]
 fn domain_needs_the_format_version_and_a_token() {
     let mut cluster = Cluster::with_nodes(1);
-    cluster.submit(Command::RaiseFormatVersion { format_version: 12 }).unwrap();
-    assert_eq!(set(&mut cluster, Some("example.net")), Err(Rejected::FormatNotEnabled));
+    let change = Box::new(DefaultsChange { domain: Some(DomainChange::Remove), ..DefaultsChange::default() });
+    assert_eq!(Command::SetNodeDefaults { change }.format_version(), 13);
     cluster.submit(Command::RaiseFormatVersion { format_version: 13 }).unwrap();
     let open = Rejected::InvalidDefaults(DefaultsError::DomainWithoutTokens);
     assert_eq!(set(&mut cluster, Some("example.net")), Err(open));

@@ -47,9 +47,13 @@ fn dead_and_drained_edges_leave_dns_and_return() {
 
     // A destroyed host closes no connection.
     let host = [&site.gateways[2], &site.world.agents[2]];
-    host.iter().for_each(|process| process.signal("STOP"));
+    for process in host {
+        process.signal("STOP");
+    }
     wait_for(&site.ca, "*", "12");
-    host.iter().for_each(|process| process.signal("CONT"));
+    for process in host {
+        process.signal("CONT");
+    }
     wait_for(&site.ca, "*", "123");
 
     site.cli("node drain edge-2 --yes");
