@@ -4,7 +4,7 @@ use super::{Input, NAMED_MAX, PLANNED_HOLD_S, is_interrupted_by_plan, some_of, w
 use crate::{Action, Findings, Fix, Kind, Problem, Severity, Subject};
 use cluster::State;
 use model::outcomes::{RequestFailure, RequestFault};
-use model::{App, AppId, ClusterTime, InstanceId, NodeId};
+use model::{App, AppId, ClusterTime, InstanceId, Node, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The problems of an app that fail its own requests, and those of the apps that depend on it.
@@ -83,13 +83,26 @@ fn reports_by_app(Input { state, seen, now }: Input<'_>) -> BTreeMap<&AppId, Vec
                     instance.app == app.id && instance.is_desired() && app.is_instance_healthy(instance)
                 })
             };
-            if failure.instance.is_none_or(serves) {
+            if failure.instance.is_none_or(serves) && !have_callers_left(state, node, failure) {
                 let last = ClusterTime(now.0.saturating_sub(report.age_ms).saturating_sub(failure.quiet_ms));
                 by_app.entry(&failure.app).or_default().push(Failing { node: node.id(), failure, last });
             }
         }
     }
     by_app
+}
+
+/// Returns whether calls to a service address have stopped because the apps that depend on it have left the node. No
+/// later call through that gateway would then show a recovery.
+fn have_callers_left(state: &State, node: &Node, failure: &RequestFailure) -> bool {
+    let is_caller =
+        |app: &App| app.current.spec.policy.dependencies.iter().any(|path| path.covers(failure.app.as_str()));
+    let mut on_node = state.instances_on(node).filter(|instance| instance.is_desired());
+    failure.route.is_empty()
+        && failure.instance.is_none()
+        && failure.quiet_ms >= RECONNECT_MS
+        && !on_node.any(|instance| state.app(&instance.app).is_some_and(|app| is_caller(app)))
+        && state.apps().any(|app| is_caller(app))
 }
 
 /// Returns since when the app has had a healthy instance, if it has one.

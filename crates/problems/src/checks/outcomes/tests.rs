@@ -146,3 +146,29 @@ fn a_read_only_database_explains_the_errors_of_its_apps() {
     cluster.fail_requests(None, RequestFault::ErrorStatus);
     assert_eq!(codes(&cluster.list()), [["database-read-only", "requests-failing"]]);
 }
+
+#[test]
+fn failed_calls_to_a_service_are_forgotten_on_a_node_that_its_callers_have_left() {
+    let mut cluster = Scenario::healthy();
+    let mut caller = Scenario::spec("/shop/caller", 1);
+    caller.policy.dependencies = [model::PathId::parse("/shop/web").unwrap()].into();
+    cluster.put(caller);
+    cluster.settle();
+    cluster.wait_s(600);
+    let (_, callers_node) = cluster.instance("/shop/caller");
+    for (agent, quiet_ms) in [1, 2, 3].into_iter().flat_map(|agent| [(agent, 0), (agent, 30_000)]) {
+        let mut cluster = cluster.clone();
+        let (app, fault) = (cluster.app("/shop/web").id.clone(), RequestFault::Unreachable);
+        let failure = model::outcomes::RequestFailure {
+            app,
+            route: String::new(),
+            instance: None,
+            fault,
+            percent: 100,
+            quiet_ms,
+        };
+        cluster.gateway_outcomes(agent).requests.push(failure);
+        let is_listed = cluster.list().whole().problems.iter().any(|problem| problem.code == "requests-failing");
+        assert_eq!(is_listed, quiet_ms == 0 || callers_node.as_str() == format!("n{agent}"), "{agent} {quiet_ms}");
+    }
+}
