@@ -66,7 +66,10 @@ fn scheduled(state: &State, app: &App, report: &Report, found: &mut Findings) {
     }
     if report.is_unprotected {
         let missing = Problem::new(Kind::BackupMissing, id, format!("{id} has data and no backup yet"));
-        found.add(missing.fix(Fix::run("wait for its schedule, or run", Action::TakeSnapshot(id.clone()))));
+        found.add(missing.fix(Fix::run(
+            "this ends with its first scheduled backup; to protect the data until then, run",
+            Action::TakeSnapshot(id.clone()),
+        )));
     }
 }
 
