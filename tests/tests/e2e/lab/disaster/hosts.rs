@@ -77,9 +77,11 @@ impl Hosts {
 
     /// Returns the IDs of the running containers of the apps in a group, on all hosts.
     pub(super) fn containers(&self, group: &str) -> Vec<String> {
-        let list = |n| self.lab.docker(n, &["ps", "--format", r#"{{.Label "ekiden.app"}} {{.ID}}"#]);
+        let list = |n| self.lab.docker(n, &["ps", "--format", r#"{{.Label "ekiden.app"}} {{.Networks}} {{.ID}}"#]);
         let all: String = (1..=N).map(list).collect();
-        let mut own: Vec<String> = all.lines().filter(|line| line.starts_with(group)).map(str::to_owned).collect();
+        // The temporary instance that verifies a backup has no network.
+        let is_instance = |line: &&str| line.starts_with(group) && !line.contains(" none ");
+        let mut own: Vec<String> = all.lines().filter(is_instance).map(str::to_owned).collect();
         own.sort();
         own
     }
