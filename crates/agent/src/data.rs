@@ -8,8 +8,8 @@ mod changes;
 mod command;
 mod compress;
 mod damage;
-mod download;
 mod dump;
+mod encryption;
 mod extract;
 #[cfg(any(test, feature = "testing"))]
 pub(crate) mod fake_bucket;

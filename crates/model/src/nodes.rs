@@ -10,8 +10,8 @@ mod node_trust;
 
 pub use cordon::{CONSOLIDATION_REASON, Cordon, CordonOptions};
 pub use defaults::{
-    CLUSTER_KEY_SOURCE, DefaultsChange, DefaultsError, NodeDefaults, PreviewAuthChange, SNAPSHOT_KEY_CHARACTERS_MIN,
-    SnapshotKeySetting, StoreChange, StoreLocation, StoreSetting, snapshot_key_id,
+    CLUSTER_KEY_SOURCE, DefaultsChange, DefaultsError, NodeDefaults, PreviewAuthChange, RecoverySetting,
+    SNAPSHOT_KEY_CHARACTERS_MIN, SnapshotKeySetting, StoreChange, StoreLocation, StoreSetting, snapshot_key_id,
 };
 pub use domain::{Domain, DomainChange};
 pub use edge_dns::{EdgeDns, EdgeDnsChange, EdgeDnsProvider, PUBLIC_IP_ATTRIBUTE, TsigKey};

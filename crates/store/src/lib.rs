@@ -1,15 +1,20 @@
 //! Object storage in a directory or an S3-compatible bucket, with one configuration format for all uses.
 //!
 //! [`Args`] holds the settings as written, and [`Config::open`] returns the store. `proxy` applies the outbound proxy
-//! settings to S3 requests.
+//! settings to S3 requests. [`cluster_store`] holds what a cluster needs to be rebuilt on new hosts.
 
+pub mod cluster_backup;
+pub mod cluster_store;
+pub mod download;
+pub mod encryption;
 mod proxy;
 mod ranges;
 mod upload;
 
 pub use upload::Uploader;
 
-use model::Plaintext;
+use model::protocol::DeliveredStore;
+use model::{Plaintext, StoreLocation};
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path as Prefix;
@@ -86,6 +91,17 @@ impl Args {
 }
 
 impl Config {
+    /// Returns the store of the cluster settings. Without credentials, it uses the environment's.
+    pub fn of(store: &DeliveredStore) -> Self {
+        let StoreLocation { url, endpoint, region, access_key_id } = store.location.clone();
+        Self { store: url, endpoint, region, key: access_key_id.zip(store.secret_access_key.0.clone()) }
+    }
+
+    #[must_use]
+    pub fn with_access_key(self, id: &str, secret: &str) -> Self {
+        Self { key: Some((id.to_owned(), Plaintext::new(secret.as_bytes()))), ..self }
+    }
+
     /// Opens the store and returns it with its key prefix. A directory must already exist.
     ///
     /// # Errors
@@ -144,7 +160,14 @@ pub fn describe(error: &dyn std::error::Error) -> String {
             text = format!("{text}: {cause}");
         }
     }
-    if text.contains("<Code>NoSuchBucket</Code>") { "the bucket does not exist; create it".to_owned() } else { text }
+    let element = |name: &str| Some(text.split_once(&format!("<{name}>"))?.1.split_once('<')?.0);
+    match (element("Code"), text.find("<?xml").or_else(|| text.find("<Error>"))) {
+        (Some("NoSuchBucket"), _) => "the bucket does not exist; create it".to_owned(),
+        (Some(code), Some(start)) => {
+            format!("{}{code}: {}", &text[..start], element("Message").unwrap_or("no message"))
+        }
+        _ => text.clone(),
+    }
 }
 
 fn for_short_requests(builder: AmazonS3Builder) -> AmazonS3Builder {
@@ -177,10 +200,10 @@ mod tests {
     }
 
     #[test]
-    fn describes_a_missing_bucket_without_the_response() {
+    fn describes_an_error_without_the_xml_of_the_response() {
         let described = |code| describe(&std::io::Error::other(format!("404: <Error><Code>{code}</Code></Error>")));
         assert_eq!(described("NoSuchBucket"), "the bucket does not exist; create it");
-        assert!(described("NoSuchKey").starts_with("404"));
+        assert_eq!(described("NoSuchKey"), "404: NoSuchKey: no message");
     }
 
     #[test]

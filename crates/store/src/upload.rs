@@ -1,8 +1,9 @@
 //! Uploads that leave nothing behind when they fail. A bucket keeps, and bills for, the parts of an unfinished upload,
 //! and the writers of `object_store` do not abort one whose last parts fail.
 
-use crate::{Config, describe, for_short_requests, with_default_timeout};
+use crate::{Config, describe, for_short_requests, is_bucket, with_default_timeout};
 use object_store::aws::Checksum;
+use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::{MultipartUpload, ObjectStore, ObjectStoreExt, PutPayload};
 use std::io;
@@ -31,6 +32,7 @@ const SMALL_BYTES_MAX: usize = 256 << 10;
 #[derive(Debug)]
 pub struct Uploader {
     config: Config,
+    is_read_only: bool,
     needs_checksum: AtomicBool,
     /// By whether they send the header, and whether they are for small objects.
     clients: [[OnceLock<Arc<dyn ObjectStore>>; 2]; 2],
@@ -38,7 +40,17 @@ pub struct Uploader {
 
 impl Uploader {
     pub fn new(config: Config) -> Self {
-        Self { config, needs_checksum: AtomicBool::new(false), clients: Default::default() }
+        Self { config, is_read_only: false, needs_checksum: AtomicBool::new(false), clients: Default::default() }
+    }
+
+    /// Returns an uploader that refuses every write.
+    pub fn read_only(config: Config) -> Self {
+        Self { is_read_only: true, ..Self::new(config) }
+    }
+
+    /// Fails if the store must not be changed.
+    pub fn check_writable(&self) -> io::Result<()> {
+        if self.is_read_only { Err(io::Error::other("a restore drill only reads it")) } else { Ok(()) }
     }
 
     /// Stores an object that is in memory.
@@ -58,6 +70,31 @@ impl Uploader {
         self.send(path, parts).await
     }
 
+    /// Like [`Self::upload`]. The object then survives a power loss, and until then the store does not have it.
+    pub async fn upload_atomically(&self, path: &Path, content: impl AsyncRead + Unpin, size: u64) -> io::Result<()> {
+        if is_bucket(&self.config.store) {
+            return self.upload(path, content, size).await;
+        }
+        // In a directory, `object_store` would give the file its name before its content is on the disk.
+        let staged = Path::parse(format!("{path}.new")).map_err(io::Error::other)?;
+        self.upload(&staged, content, size).await?;
+        self.sync(&staged).await?;
+        self.client(true)?.rename(&staged, path).await?;
+        self.sync(path).await
+    }
+
+    /// Flushes a file and its parent directories in the store to disk, which `object_store` does not do.
+    pub async fn sync(&self, path: &Path) -> io::Result<()> {
+        if is_bucket(&self.config.store) {
+            return Ok(());
+        }
+        let file = LocalFileSystem::new_with_prefix(&self.config.store)?.path_to_filesystem(path)?;
+        for path in file.ancestors().take(path.parts().count() + 1) {
+            tokio::fs::File::open(path).await?.sync_all().await?;
+        }
+        Ok(())
+    }
+
     /// Stores a small object as a multipart upload of one part, which tests the requests that large objects need.
     ///
     /// # Errors
@@ -67,6 +104,7 @@ impl Uploader {
     }
 
     async fn send(&self, path: &Path, mut parts: Parts<impl AsyncRead + Unpin>) -> io::Result<()> {
+        self.check_writable()?;
         let first = PutPayload::from(parts.read().await?);
         let is_whole = (first.content_length() as u64) < parts.part_size;
         let begun = match self.begin(path, first.clone(), is_whole).await {

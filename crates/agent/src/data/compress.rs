@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Read};
 use std::path::Path;
+use store::encryption::Undecryptable;
 
 /// The fastest level, because a container is paused while its volumes are compressed.
 const LEVEL: i32 = 1;
@@ -58,7 +59,7 @@ pub(super) fn find_damage(from: impl Read) -> io::Result<Option<String>> {
     }
 }
 
-/// A reader that remembers whether it has failed.
+/// A reader that remembers whether it has failed, other than on damaged data.
 struct Watched<R> {
     from: R,
     has_failed: bool,
@@ -66,6 +67,7 @@ struct Watched<R> {
 
 impl<R: Read> Read for Watched<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.from.read(buffer).inspect_err(|_| self.has_failed = true)
+        let is_damage = |error: &io::Error| Undecryptable::of(error) == Some(Undecryptable::Damaged);
+        self.from.read(buffer).inspect_err(|error| self.has_failed |= !is_damage(error))
     }
 }

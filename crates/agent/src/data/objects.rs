@@ -1,7 +1,7 @@
 //! The objects of a snapshot store, which is a directory or an S3-compatible bucket.
 
+use super::encryption::Encryption;
 use bytes::Bytes;
-use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt as _};
 use std::collections::BTreeMap;
@@ -28,6 +28,7 @@ pub(super) struct Store {
     pub(super) prefix: Path,
     /// The directory or bucket, as configured.
     pub(super) location: String,
+    pub(super) encryption: Encryption,
 }
 
 impl Store {
@@ -40,7 +41,7 @@ impl Store {
         }
         let (objects, prefix) = config.open_for_short_requests().map_err(failed)?;
         let uploads = Arc::new(store::Uploader::new(config.clone()));
-        Ok(Self { objects, uploads, cache: Arc::default(), prefix, location })
+        Ok(Self { objects, uploads, cache: Arc::default(), prefix, location, encryption: Encryption::default() })
     }
 
     /// Returns whether the store is a directory on this node's own disks.
@@ -57,16 +58,8 @@ impl Store {
         with_hint(format!("cannot {action} snapshot store {}: {}", self.location, store::describe(error)))
     }
 
-    /// Flushes a file and its parent directories in the store to disk, which `object_store` does not do.
     pub(super) async fn sync(&self, path: &Path) -> std::io::Result<()> {
-        if store::is_bucket(&self.location) {
-            return Ok(());
-        }
-        let file = LocalFileSystem::new_with_prefix(&self.location)?.path_to_filesystem(path)?;
-        for path in file.ancestors().take(path.parts().count() + 1) {
-            tokio::fs::File::open(path).await?.sync_all().await?;
-        }
-        Ok(())
+        self.uploads.sync(path).await
     }
 
     pub(super) async fn get(&self, path: &Path) -> object_store::Result<Bytes> {
@@ -74,6 +67,7 @@ impl Store {
     }
 
     pub(super) async fn delete(&self, path: &Path) -> Result<(), String> {
+        self.uploads.check_writable().map_err(|error| self.failed("delete from", &error))?;
         match self.objects.delete(path).await {
             Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
             Err(error) => Err(self.failed("delete from", &error)),

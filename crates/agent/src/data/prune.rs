@@ -35,6 +35,9 @@ impl Data {
 
     /// Prunes each repository that has discarded snapshots, and returns the errors.
     pub(super) async fn prune(&self) -> Vec<Error> {
+        if self.store.planned.is_read_only {
+            return Vec::new();
+        }
         let discarded = match async { self.store()?.discarded(SystemTime::now().into()).await }.await {
             Ok(discarded) => discarded,
             Err(error) => return vec![error.into()],

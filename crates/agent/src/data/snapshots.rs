@@ -9,7 +9,6 @@ mod listing;
 
 pub(super) use listing::{Listing, Selection};
 
-use super::download;
 use super::objects::Store;
 use agent_core::dir_name;
 use model::protocol::{DataState, StoreLayout};
@@ -17,9 +16,10 @@ use model::{DataSnapshot, PathId, SnapshotName, Timestamp, Verification, select_
 use object_store::path::Path;
 use object_store::{GetResult, GetResultPayload, ObjectStoreExt as _};
 use std::error::Error;
-use std::io::Read;
+use std::io::{self, Read};
 use std::sync::Arc;
 use std::time::SystemTime;
+use store::{download, encryption};
 use tokio::io::AsyncRead;
 use tokio_util::io::{StreamReader, SyncIoBridge};
 
@@ -77,18 +77,24 @@ impl Store {
         }
     }
 
-    /// Stores `content` as the data of a snapshot. On success the snapshot survives a power loss.
+    /// Stores `content` as the data of a snapshot, and returns its size in the store. On success the snapshot survives
+    /// a power loss.
     pub(super) async fn save(
         &self,
         snapshot: &DataSnapshot,
-        content: impl AsyncRead + Unpin,
+        content: impl AsyncRead + Send + Unpin,
         layout: StoreLayout,
-    ) -> Result<(), String> {
-        if let Err(error) = self.write(snapshot, content, layout).await {
-            let _ = self.remove(&snapshot.name, snapshot.taken).await;
-            return Err(self.failed("write to", &*error));
+    ) -> Result<u64, String> {
+        match self.write(snapshot, content, layout).await {
+            Ok(kept_bytes) => {
+                let stored = DataSnapshot { kept_bytes, ..snapshot.clone() };
+                self.save_description(&stored, layout).await.map(|()| kept_bytes)
+            }
+            Err(error) => {
+                let _ = self.remove(&snapshot.name, snapshot.taken).await;
+                Err(self.failed("write to", &error))
+            }
         }
-        self.save_description(snapshot, layout).await
     }
 
     /// Stores the description of a snapshot whose data is stored. A failure removes the snapshot.
@@ -107,13 +113,13 @@ impl Store {
     async fn write(
         &self,
         snapshot: &DataSnapshot,
-        content: impl AsyncRead + Unpin,
+        content: impl AsyncRead + Send + Unpin,
         layout: StoreLayout,
-    ) -> Result<(), Box<dyn Error + Send + Sync>> {
-        let key = Key { name: snapshot.name.clone(), taken: snapshot.taken, layout };
-        let data = self.path(&key, DATA);
-        self.uploads.upload(&data, content, snapshot.kept_bytes).await?;
-        Ok(self.sync(&data).await?)
+    ) -> io::Result<u64> {
+        let data = self.path(&Key { name: snapshot.name.clone(), taken: snapshot.taken, layout }, DATA);
+        let (object, size) = self.encryption.apply(content, snapshot.kept_bytes)?;
+        self.uploads.upload(&data, object, size).await?;
+        self.sync(&data).await.map(|()| size)
     }
 
     /// Stores the result of a verification next to its snapshot.
@@ -152,11 +158,12 @@ impl Store {
         if let Some(problem) = defect(snapshot, found.meta.size) {
             return Err(problem);
         }
+        let keys = self.encryption.keys.clone();
         Ok(match found.payload {
-            GetResultPayload::File(file, _) => Box::new(file),
+            GetResultPayload::File(file, _) => Box::new(encryption::reader(keys, file)),
             GetResultPayload::Stream(body) => {
                 let stream = download::resuming(Arc::clone(&self.objects), path, found.meta.size, body);
-                Box::new(SyncIoBridge::new(StreamReader::new(stream)))
+                Box::new(encryption::reader(keys, SyncIoBridge::new(StreamReader::new(stream))))
             }
         })
     }

@@ -20,7 +20,8 @@ const DELETE_TIMEOUT: Duration = Duration::from_secs(3);
 const CONTENT: &[u8] = b"Ekiden tests the store with this object. You can delete it.";
 
 impl Data {
-    pub(super) async fn check_store(&self) -> Result<(), String> {
+    /// Returns the limitation of a store that is still usable.
+    pub(super) async fn check_store(&self) -> Result<Option<String>, String> {
         let store = self.store()?;
         // All nodes check at the same time, and some services limit the writes to one key.
         let name = format!("_check-{:016x}", RandomState::new().hash_one(0));
@@ -30,12 +31,12 @@ impl Data {
         let multipart = directory.clone().join("multipart");
         let check = async {
             store.uploads.put(&path, CONTENT).await.map_err(|error| store.failed("write to", &error))?;
-            tokio::try_join!(
+            let ((), (), limitation) = tokio::try_join!(
                 check_reads(store, &path),
                 check_lists(store, &directory, &path),
                 check_multipart(store, &multipart)
             )?;
-            self.check_restic(name).await
+            self.check_restic(name).await.map(|()| limitation)
         };
         let (url, seconds) = (&store.location, CHECK_TIMEOUT.as_secs());
         let silence = |_| Err(format!("snapshot store {url} did not respond within {seconds} s"));
@@ -45,7 +46,7 @@ impl Data {
             first.and(second)
         };
         // A bucket may forbid deletes on purpose.
-        if let (Ok(Err(error)), Ok(())) = (timeout(DELETE_TIMEOUT, Box::pin(delete)).await, &result) {
+        if let (Ok(Err(error)), Ok(_)) = (timeout(DELETE_TIMEOUT, Box::pin(delete)).await, &result) {
             tracing::warn!(error, "the snapshot store does not allow deletes, so expired snapshots stay in it");
         }
         result.map_err(|error| match self.store.planned.config.endpoint_without_bucket() {
@@ -70,17 +71,14 @@ impl Data {
 }
 
 /// A large archive or dump is uploaded in parts, which a policy or a proxy can refuse although it allows other writes.
-async fn check_multipart(store: &Store, path: &Path) -> Result<(), String> {
+async fn check_multipart(store: &Store, path: &Path) -> Result<Option<String>, String> {
     let uploaded = store.uploads.put_as_part(path, CONTENT).await;
-    let Err(error) = uploaded else { return check_reads(store, path).await };
+    let Err(error) = uploaded else { return check_reads(store, path).await.map(|()| None) };
     let error = store.failed("make a multipart upload to", &error);
     // Earlier releases accept a service that lacks this part of the protocol, and small backups work with it.
     if error.contains("501 Not Implemented") || error.contains("invalid multipart response") {
-        tracing::warn!(
-            error,
-            "the snapshot store has no multipart uploads, so dumps and archives from 8 MiB will fail"
-        );
-        return Ok(());
+        let url = &store.location;
+        return Ok(Some(format!("{url} has no multipart uploads, so every dump or archive of 8 MiB or more fails")));
     }
     Err(error)
 }

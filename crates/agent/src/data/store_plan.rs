@@ -1,5 +1,6 @@
 //! Decides which snapshot stores a node uses, from its own configuration and the cluster settings.
 
+use super::encryption::Encryption;
 use model::StoreLocation;
 use model::protocol::{DeliveredDefaults, DeliveredSecret, DeliveredStore};
 use serde::{Deserialize, Serialize};
@@ -13,6 +14,8 @@ pub(super) struct PlannedStore {
     pub(super) is_shared: bool,
     /// The cluster has credentials for it, which this process has not received.
     pub(super) lacks_credentials: bool,
+    pub(super) is_read_only: bool,
+    pub(super) encryption: Encryption,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,6 +34,10 @@ pub(super) struct StorePlan {
 pub(super) struct KnownStores {
     store: Option<StoreLocation>,
     earlier_stores: Vec<StoreLocation>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    data_key: Option<String>,
+    #[serde(default, skip_serializing_if = "model::is_default")]
+    is_read_only: bool,
     /// The URLs of the stores that have been this node's current one, unless a user has given them up.
     pub(super) used: BTreeSet<String>,
 }
@@ -45,7 +52,14 @@ pub(super) struct OwnStore<'a> {
 
 impl StorePlan {
     pub(super) fn new(own: &OwnStore<'_>, defaults: &DeliveredDefaults, used: &BTreeSet<String>) -> Self {
-        let configured = PlannedStore { config: own.config.clone(), is_shared: false, lacks_credentials: false };
+        let encryption = Encryption::of(defaults);
+        let configured = PlannedStore {
+            config: own.config.clone(),
+            is_shared: false,
+            lacks_credentials: false,
+            is_read_only: false,
+            encryption: encryption.only_for_reading(),
+        };
         let is_override = own.config.store != own.default_url;
         let mut earlier: Vec<&DeliveredStore> = defaults.earlier_stores.iter().collect();
         if is_override {
@@ -53,12 +67,17 @@ impl StorePlan {
             earlier.splice(..0, &defaults.store);
             earlier.retain(|store| used.contains(&store.location.url) && store.location.url != own.config.store);
         }
-        let mut earlier: Vec<_> = earlier.into_iter().map(|store| PlannedStore::earlier(store, own.config)).collect();
+        let plan_earlier = |store| PlannedStore {
+            is_read_only: defaults.is_read_only,
+            encryption: encryption.only_for_reading(),
+            ..PlannedStore::earlier(store, own.config)
+        };
+        let mut earlier: Vec<_> = earlier.into_iter().map(plan_earlier).collect();
         let Some(shared) = defaults.store.as_ref().filter(|_| !is_override) else {
             return Self { current: configured, is_override, earlier };
         };
         earlier.extend(own.has_default_directory.then_some(configured));
-        Self { current: PlannedStore::current(shared, own.config), is_override, earlier }
+        Self { current: PlannedStore { encryption, ..PlannedStore::current(shared, own.config) }, is_override, earlier }
     }
 }
 
@@ -74,11 +93,10 @@ impl PlannedStore {
 
     /// The node's own values are meant for the current store, so here they only fill gaps.
     fn earlier(store: &DeliveredStore, own: &store::Config) -> Self {
-        let StoreLocation { url, endpoint, region, access_key_id } = store.location.clone();
-        let has_credentials = access_key_id.is_some();
-        let key = access_key_id.zip(store.secret_access_key.0.clone()).or_else(|| own.key.clone());
-        let lacks_credentials = has_credentials && key.is_none();
-        Self { config: store::Config { store: url, endpoint, region, key }, is_shared: true, lacks_credentials }
+        let mut config = store::Config::of(store);
+        config.key = config.key.or_else(|| own.key.clone());
+        let lacks_credentials = store.location.access_key_id.is_some() && config.key.is_none();
+        Self { config, is_shared: true, lacks_credentials, is_read_only: false, encryption: Encryption::default() }
     }
 }
 
@@ -92,6 +110,8 @@ impl KnownStores {
         DeliveredDefaults {
             store: self.store.as_ref().map(store),
             earlier_stores: self.earlier_stores.iter().map(store).collect(),
+            data_key: self.data_key.clone(),
+            is_read_only: self.is_read_only,
             ..DeliveredDefaults::default()
         }
     }
@@ -108,7 +128,8 @@ impl KnownStores {
             used.insert(plan.current.config.store.trim_end_matches('/').to_owned());
         }
         let earlier_stores = defaults.earlier_stores.iter().map(location).collect();
-        Self { store: defaults.store.as_ref().map(location), earlier_stores, used }
+        let (data_key, is_read_only) = (defaults.data_key.clone(), defaults.is_read_only);
+        Self { store: defaults.store.as_ref().map(location), earlier_stores, data_key, is_read_only, used }
     }
 
     /// Returns the stores that may hold snapshots of this node, but that it no longer reads.

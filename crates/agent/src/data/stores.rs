@@ -64,7 +64,10 @@ impl LazyStore {
         if self.planned.is_shared && !store::is_bucket(url) && !Path::new(url).is_dir() {
             return Err(format!("snapshot store {url} is not a directory on this node; mount or create it"));
         }
-        let store = Store::open(&self.planned.config)?;
+        let mut store = Store { encryption: self.planned.encryption.clone(), ..Store::open(&self.planned.config)? };
+        if self.planned.is_read_only {
+            store.uploads = Arc::new(store::Uploader::read_only(self.planned.config.clone()));
+        }
         Ok(self.opened.get_or_init(|| store))
     }
 }
@@ -237,12 +240,16 @@ impl Data {
             Some(_) if report.is_override => {}
             Some(store) => {
                 let data = self.with_store(LazyStore::new(PlannedStore::current(store, &self.inner.config)));
-                report.write_error = data.check_store().await.err();
+                match data.check_store().await {
+                    Ok(limitation) => report.limitations.extend(limitation),
+                    Err(error) => report.write_error = Some(error),
+                }
             }
             None => {
                 let stores = self.in_each_store();
                 let reads: Vec<_> = stores[1..].iter().map(Self::read_error).collect();
                 let (written, read) = tokio::join!(stores[0].check_store(), join_all(reads));
+                report.limitations.extend(written.clone().ok().flatten());
                 report.write_error = written.and(stores[0].require_cluster_key()).err();
                 report.read_errors = read.into_iter().flatten().collect();
             }

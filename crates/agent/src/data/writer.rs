@@ -57,7 +57,7 @@ impl SnapshotWriter<'_> {
                     return backup.finish(last_pass, snapshot).await;
                 }
                 Method::Archive(reason) => {
-                    tracing::warn!(snapshot = %snapshot.id(), reason, "taking a full, unencrypted archive");
+                    tracing::warn!(snapshot = %snapshot.id(), reason, "taking a full archive");
                     snapshot.format = SnapshotFormat::Fallback { reason };
                 }
             }
@@ -86,7 +86,9 @@ impl SnapshotWriter<'_> {
         let cancelled = self.cancelled.clone();
         let chunks = ReaderStream::with_capacity(file, UPLOAD_CHUNK_BYTES)
             .map(move |chunk| if cancelled.is_cancelled() { Err(io::Error::other("cancelled")) } else { chunk });
-        self.store()?.save(snapshot, StreamReader::new(chunks), self.request.layout).await.map_err(SnapshotError::Store)
+        let saved = self.store()?.save(snapshot, StreamReader::new(chunks), self.request.layout).await;
+        snapshot.kept_bytes = saved.map_err(SnapshotError::Store)?;
+        Ok(())
     }
 
     async fn archive(&self, file: &Path, format: &SnapshotFormat) -> Result<Sizes, SnapshotError> {

@@ -9,8 +9,8 @@ pub const PROTOCOL_REVISION_KEY: &str = "protocol";
 
 /// Counts the compatible additions to the agent protocol. Revision 2 adds [`crate::protocol::ToAgent::Pull`], and
 /// revision 3 the queries that copy and measure volumes. Revision 4 attaches to a job's input, and lists snapshots by
-/// name.
-pub const PROTOCOL_REVISION: u32 = 4;
+/// name. Revision 5 encrypts dumps, archives and WAL.
+pub const PROTOCOL_REVISION: u32 = 5;
 
 /// How long a failure still describes the app after its retry was due. The planner retries at once if it still needs
 /// the node.
@@ -138,6 +138,11 @@ impl NodeDescription {
     /// Returns whether its agent can mount one app's volume in another app.
     pub fn mounts_shared_volumes(&self) -> bool {
         self.protocol_revision() >= 3
+    }
+
+    /// Returns whether its agent applies [`crate::protocol::DeliveredDefaults::data_key`].
+    pub fn encrypts_backups(&self) -> bool {
+        self.protocol_revision() >= 5
     }
 
     fn protocol_revision(&self) -> u32 {

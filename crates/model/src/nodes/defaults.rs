@@ -4,7 +4,7 @@ use super::domain::{Domain, DomainChange};
 use super::edge_dns::{EdgeDns, EdgeDnsChange};
 use crate::gateway::{AuthMethod, IpRange, PreviewProtection};
 use crate::notification::{ChannelError, NotificationChange, NotificationSettings};
-use crate::{Ciphertext, NodeDescription, PathId};
+use crate::{Ciphertext, NodeDescription, NodeId, PathId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -34,6 +34,12 @@ pub struct NodeDefaults {
     pub forgotten_stores: Vec<String>,
     /// The keys of volume snapshots. The first encrypts new ones, and none is ever removed.
     pub keys: Vec<SnapshotKeySetting>,
+    /// Set if the store also holds the cluster's state, keys and images, and everything in it is encrypted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovery: Option<RecoverySetting>,
+    /// The cluster is a copy that tests a restore, so it only reads the stores. No command changes this.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub is_drill: bool,
     /// Who may reach the routes of environments.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub previews: PreviewProtection,
@@ -74,6 +80,20 @@ pub struct SnapshotKeySetting {
     pub sealed: Ciphertext,
 }
 
+/// The keys of a store from which the cluster can be rebuilt.
+///
+/// Nodes need the data key, so it must not open the cluster's state. Only the user has the recovery key, which opens the
+/// state, and the state contains the data key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecoverySetting {
+    /// The public half of the recovery key.
+    pub recipient: String,
+    /// The ID of the snapshot key that encrypts dumps, archives, WAL and images.
+    pub data_key: String,
+    /// Whether a user has shown a copy of the recovery key.
+    pub is_confirmed: bool,
+}
+
 /// A change of [`NodeDefaults`]. What it omits stays as it is.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DefaultsChange {
@@ -83,6 +103,8 @@ pub struct DefaultsChange {
     pub keys: Vec<SnapshotKeySetting>,
     /// The URL of a store that nodes must no longer read.
     pub forget_store: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovery: Option<RecoverySetting>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preview_auth: Option<PreviewAuthChange>,
     /// The client addresses that may reach previews. An empty list admits all.
@@ -115,6 +137,12 @@ pub enum StoreChange {
 pub enum DefaultsError {
     #[error("a snapshot store needs a snapshot key, and the cluster has none yet")]
     NoKey,
+    #[error("a recovery key needs a store; set one with `ekiden cluster settings set --store URL`")]
+    NoStore,
+    #[error("the agent on {0} is too old to encrypt backups; upgrade it, or remove the node")]
+    OldAgent(NodeId),
+    #[error("a restore drill cannot have a recovery key, because it never writes to the store")]
+    Drill,
     #[error("{0} is the current snapshot store; set another one first")]
     StoreInUse(String),
     #[error(
@@ -147,6 +175,17 @@ impl NodeDefaults {
     /// Returns whether users may run commands on a node.
     pub fn allow_exec_on(&self, node: &NodeDescription) -> bool {
         node.grants.allow_exec() || self.exec && node.follows_defaults() && !node.grants.forbid_exec()
+    }
+
+    /// Returns the settings for a restore drill, without those that would reach the original's users or services.
+    #[must_use]
+    pub fn for_drill(&self) -> Self {
+        Self {
+            is_drill: true,
+            notifications: NotificationSettings::default(),
+            edge_dns: EdgeDns::default(),
+            ..self.clone()
+        }
     }
 
     /// Returns the settings after a change. A replaced store or key stays, so that no snapshot becomes unreadable.
@@ -188,6 +227,7 @@ impl NodeDefaults {
         if let Some(url) = change.forget_store {
             new.forget(url)?;
         }
+        new.set_recovery(change.recovery)?;
         if new.store.is_some() && new.keys.is_empty() {
             return Err(DefaultsError::NoKey);
         }
@@ -198,6 +238,18 @@ impl NodeDefaults {
             return Err(DefaultsError::TooManyKeys);
         }
         Ok(new)
+    }
+
+    fn set_recovery(&mut self, recovery: Option<RecoverySetting>) -> Result<(), DefaultsError> {
+        match recovery {
+            Some(_) if self.is_drill => return Err(DefaultsError::Drill),
+            Some(_) if self.store.is_none() => return Err(DefaultsError::NoStore),
+            Some(new) if self.keys.iter().all(|key| key.id != new.data_key) => return Err(DefaultsError::NoKey),
+            Some(new) => self.recovery = Some(new),
+            None if self.store.is_none() => self.recovery = None,
+            None => {}
+        }
+        Ok(())
     }
 
     /// The store need not be an earlier one: a node may have used it on its own.
@@ -274,6 +326,29 @@ mod tests {
         assert_eq!((&defaults.store, earlier(&defaults)), (&None, vec!["/a", "/c"]));
         assert_eq!(defaults.forgotten_stores, ["/b"]);
         assert!(defaults.changed(to("/b")).unwrap().forgotten_stores.is_empty());
+    }
+
+    #[test]
+    fn recovery_follows_the_store_and_ends_without_one() {
+        let recovery = RecoverySetting { recipient: "age1".to_owned(), data_key: "1".to_owned(), is_confirmed: false };
+        let enable = |change| DefaultsChange { recovery: Some(recovery.clone()), ..change };
+        let defaults = NodeDefaults { keys: vec![key("2")], ..NodeDefaults::default() };
+        assert_eq!(defaults.changed(enable(DefaultsChange::default())), Err(DefaultsError::NoStore));
+        assert_eq!(defaults.changed(enable(to("/a"))), Err(DefaultsError::NoKey));
+
+        let defaults = defaults.changed(DefaultsChange { keys: vec![key("1")], ..enable(to("/a")) }).unwrap();
+        assert_eq!(defaults.changed(to("/b")).unwrap().recovery.as_ref(), Some(&recovery));
+        let unset = DefaultsChange { store: Some(StoreChange::UseNodeDirectories), ..DefaultsChange::default() };
+        assert_eq!(defaults.changed(unset).unwrap().recovery, None);
+        assert_eq!(NodeDefaults { is_drill: true, ..defaults }.changed(enable(to("/a"))), Err(DefaultsError::Drill));
+    }
+
+    #[test]
+    fn a_drill_has_no_setting_that_reaches_outside() {
+        let mut defaults = NodeDefaults::default();
+        defaults.notifications.heartbeat = Some(Ciphertext::new(vec![1]));
+        defaults.edge_dns.provider = Some(crate::EdgeDnsProvider::Hook);
+        assert_eq!(defaults.for_drill(), NodeDefaults { is_drill: true, ..NodeDefaults::default() });
     }
 
     #[test]

@@ -12,6 +12,12 @@ pub struct DeliveredDefaults {
     pub earlier_stores: Vec<DeliveredStore>,
     pub forgotten_stores: Vec<String>,
     pub keys: Vec<DeliveredSecret>,
+    /// The ID of the key that encrypts dumps, archives and WAL in `store`, if they are encrypted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data_key: Option<String>,
+    /// Whether `earlier_stores` must not be changed.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub is_read_only: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +45,9 @@ pub struct StoreReport {
     pub read_errors: Vec<String>,
     /// The URLs of stores that the node has used, but that it no longer reads and no user has given up.
     pub unlisted: Vec<String>,
+    /// What the store lacks, although it passed the check.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub limitations: Vec<String>,
 }
 
 impl DeliveredDefaults {
@@ -53,7 +62,18 @@ impl DeliveredDefaults {
             earlier_stores: defaults.earlier_stores.iter().map(store).collect(),
             forgotten_stores: defaults.forgotten_stores.clone(),
             keys: defaults.keys.iter().map(|key| DeliveredSecret(decrypt(&key.sealed))).collect(),
+            data_key: defaults.recovery.as_ref().map(|recovery| recovery.data_key.clone()),
+            is_read_only: defaults.is_drill,
         }
+    }
+
+    /// Returns the settings for agents. In a drill, they write their backups to their own disks.
+    #[must_use]
+    pub fn for_agents(mut self) -> Self {
+        if self.is_read_only {
+            self.earlier_stores.splice(..0, self.store.take());
+        }
+        self
     }
 
     /// Returns whether every secret is present.

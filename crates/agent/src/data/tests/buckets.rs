@@ -132,12 +132,12 @@ async fn the_check_fails_if_any_request_of_a_backup_or_restore_does() {
 }
 
 #[tokio::test]
-async fn the_check_passes_with_a_service_that_has_no_multipart_uploads() {
+async fn the_check_warns_of_a_service_that_has_no_multipart_uploads() {
     for status in [200, 501] {
         let bucket = FakeBucket::start();
         bucket.on_request(move |request| request.query.contains_key("uploads").then_some(status));
         let (data, _dir) = node(bucket.config());
-        assert_eq!(data.check_store().await, Ok(()), "{status}");
+        assert!(data.check_store().await.unwrap().unwrap().contains("8 MiB"), "{status}");
     }
 }
 

@@ -5,7 +5,7 @@ use crate::config::SnapshotKeys;
 use crate::data::objects::Store;
 use crate::data::snapshots::Selection;
 use crate::data::take::evicted;
-use crate::data::{Data, compress, download};
+use crate::data::{Data, compress};
 use crate::dirs::Dirs;
 use futures::{StreamExt as _, TryStreamExt as _};
 use model::protocol::{DataState, StoreLayout, TakeSnapshotRequest};
@@ -21,6 +21,7 @@ use std::path::Path;
 use std::process::{Child, Command};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use store::download;
 
 pub(super) fn snapshot(taken: u64, size: usize) -> DataSnapshot {
     let (name, app) = (PathId::parse("/pay/db").unwrap(), AppId::parse("/staging/db").unwrap());
@@ -397,4 +398,47 @@ async fn snapshots_stay_listed_and_readable_after_the_cluster_changes_its_store(
     let listed = data.list(Selection::All).await.unwrap();
     assert!(matches!(&listed[..], [DataResponse::Snapshot(..), DataResponse::Incomplete { .. }]), "{listed:?}");
     assert!(data.in_store_of(&"/pay/db".parse().unwrap()).await.unwrap_err().contains("--forget-store"));
+}
+
+#[tokio::test]
+async fn a_data_key_encrypts_new_dumps_and_a_drill_only_reads_them() {
+    use model::protocol::{DeliveredDefaults, DeliveredSecret, DeliveredStore};
+    use sha2::{Digest as _, Sha256};
+    let [node, shared] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let url = shared.path().display().to_string();
+    let location = model::StoreLocation { url, endpoint: None, region: None, access_key_id: None };
+    let store = Some(DeliveredStore { location, secret_access_key: DeliveredSecret(None) });
+    let key = store::encryption::Key::generate().text();
+    let plain = DeliveredDefaults { store, ..Default::default() };
+    let data_key = Some(model::snapshot_key_id(&Sha256::digest(key.expose())));
+    let without_key = DeliveredDefaults { data_key, ..plain.clone() };
+    let encrypted = DeliveredDefaults { keys: vec![DeliveredSecret(Some(key))], ..without_key.clone() };
+    let own = directory(&node.path().join("snapshots"));
+    let data = Data::new(own, SnapshotKeys::Generated, Dirs::new(node.path()), BlockingPool::for_data());
+    let save = async |defaults: &DeliveredDefaults, taken| {
+        data.apply_defaults(defaults);
+        data.in_current_store().store()?.save(&snapshot(taken, 5), &b"a row"[..], StoreLayout::Nested).await
+    };
+
+    assert_eq!(save(&plain, 1).await, Ok(5));
+    assert!(save(&without_key, 2).await.unwrap_err().contains("has not received the key"));
+    let size = save(&encrypted, 3).await.unwrap() as usize;
+    let file = shared.path().join(format!("pay/db/{}.zst", Timestamp(3)));
+    let mut object = fs::read(&file).unwrap();
+    assert!(object.len() == size && !object.windows(5).any(|bytes| bytes == b"a row"));
+
+    data.apply_defaults(&DeliveredDefaults { is_read_only: true, ..encrypted }.for_agents());
+    let holder = data.in_store_of(&snapshot(3, size).id()).await.unwrap();
+    let store = holder.store().unwrap();
+    for stored in [snapshot(1, 5), snapshot(3, size)] {
+        assert_eq!(read(store, &store.find(&stored.id()).await.unwrap()).await, b"a row");
+        assert!(store.save_verification(&stored, &passed()).await.unwrap_err().contains("drill"));
+        assert!(store.remove(&stored.name, stored.taken).await.unwrap_err().contains("drill"));
+    }
+    assert_eq!(store.list(None).await.unwrap().len(), 2);
+
+    object[size - 1] ^= 1;
+    fs::write(&file, object).unwrap();
+    let damaged = store.read(&snapshot(3, size)).await.unwrap();
+    assert!(compress::find_damage(damaged).unwrap().unwrap().contains("encrypted data is damaged"));
 }

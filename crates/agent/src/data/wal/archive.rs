@@ -8,7 +8,6 @@
 //! | `summaries/<archive>-<timeline>.json` | the windows, so that showing them need not list every segment |
 
 use super::catalog::{Catalog, History, Object, Span};
-use crate::data::download;
 use crate::data::objects::{CONCURRENT_REQUESTS, Store};
 use agent_core::dir_name;
 use bytes::Bytes;
@@ -18,16 +17,14 @@ use object_store::ObjectStoreExt as _;
 use object_store::path::Path;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::error::Error;
 use std::io;
 use std::sync::Arc;
+use store::{download, encryption};
 use tokio::io::AsyncRead;
 
 /// No snapshot can have this name.
 const ROOT: &str = "_wal";
 const SUMMARIES: &str = "summaries";
-
-type AnyError = Box<dyn Error + Send + Sync>;
 
 /// The state of an archive. Each timeline's primary writes its own, and that of the newest timeline counts.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -147,12 +144,15 @@ impl Archive {
     pub(super) async fn open(&self, key: &str) -> Result<impl Stream<Item = io::Result<Bytes>> + Send + use<>, String> {
         let path = self.path(key);
         let found = self.store.objects.get(&path).await.map_err(|error| self.store.failed("read from", &error))?;
-        Ok(download::resuming(Arc::clone(&self.store.objects), path, found.meta.size, found.into_stream()))
+        let object = download::resuming(Arc::clone(&self.store.objects), path, found.meta.size, found.into_stream());
+        Ok(encryption::chunks(self.store.encryption.keys.clone(), object))
     }
 
     /// Stores an object. It then survives a power loss, and until then it does not exist.
-    pub(super) async fn put(&self, object: &Object, content: impl AsyncRead + Unpin) -> Result<(), String> {
-        self.write(&self.path(&object.key), content, object.bytes).await
+    pub(super) async fn put(&self, object: &Object, content: impl AsyncRead + Send + Unpin) -> Result<(), String> {
+        let encrypted = self.store.encryption.apply(content, object.bytes);
+        let (content, size) = encrypted.map_err(|error| self.store.failed("write to", &error))?;
+        self.write(&self.path(&object.key), content, size).await
     }
 
     pub(super) async fn save_summary(&self, summary: &Summary) -> Result<(), String> {
@@ -163,7 +163,7 @@ impl Archive {
     pub(super) async fn remove(&self, keys: &[String]) -> Result<(), String> {
         for batch in keys.chunks(CONCURRENT_REQUESTS) {
             let paths: Vec<Path> = batch.iter().map(|key| self.path(key)).collect();
-            futures::future::try_join_all(paths.iter().map(|path| self.delete(path))).await?;
+            futures::future::try_join_all(paths.iter().map(|path| self.store.delete(path))).await?;
         }
         Ok(())
     }
@@ -175,7 +175,7 @@ impl Archive {
         let keys: Vec<String> = self.list().await?.into_iter().map(|object| object.key).collect();
         self.remove(&keys).await?;
         for timeline in timelines {
-            self.delete(&self.summary_path(timeline)).await?;
+            self.store.delete(&self.summary_path(timeline)).await?;
         }
         Ok(())
     }
@@ -203,27 +203,8 @@ impl Archive {
     }
 
     async fn write(&self, path: &Path, content: impl AsyncRead + Unpin, bytes: u64) -> Result<(), String> {
-        let store = &self.store;
-        let write = async {
-            // In a directory, `object_store` would give the file its name before its content is on the disk.
-            let is_bucket = store::is_bucket(&store.location);
-            let staged = if is_bucket { path.clone() } else { Path::parse(format!("{path}.new"))? };
-            store.uploads.upload(&staged, content, bytes).await?;
-            if !is_bucket {
-                store.sync(&staged).await?;
-                store.objects.rename(&staged, path).await?;
-                store.sync(path).await?;
-            }
-            Ok::<_, AnyError>(())
-        };
-        write.await.map_err(|error| store.failed("write to", &*error))
-    }
-
-    async fn delete(&self, path: &Path) -> Result<(), String> {
-        match self.store.objects.delete(path).await {
-            Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
-            Err(error) => Err(self.store.failed("delete from", &error)),
-        }
+        let uploaded = self.store.uploads.upload_atomically(path, content, bytes).await;
+        uploaded.map_err(|error| self.store.failed("write to", &error))
     }
 }
 

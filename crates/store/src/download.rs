@@ -29,14 +29,14 @@ struct Download {
 }
 
 /// Returns the `size` bytes of an object, starting with the body of a request that is already open.
-pub(super) fn resuming(
+pub fn resuming(
     objects: Arc<dyn ObjectStore>,
     path: Path,
     size: u64,
     body: Body,
 ) -> impl Stream<Item = io::Result<Bytes>> + Send + Unpin + 'static {
     let download = Download { objects, path, body: Some(body), offset: 0, size };
-    stream::try_unfold(download, |mut it| async move { Ok(it.next().await?.map(|bytes| (bytes, it))) }).boxed()
+    stream::try_unfold(download, |mut it| async move { Ok(it.next().await?.map(|bytes| (bytes, it))) }).fuse().boxed()
 }
 
 impl Download {
@@ -54,7 +54,7 @@ impl Download {
             if is_new_request {
                 failures += 1;
                 if failures == FAILURES_MAX || error.kind() == io::ErrorKind::NotFound {
-                    let (offset, size, cause) = (self.offset, self.size, store::describe(&error));
+                    let (offset, size, cause) = (self.offset, self.size, crate::describe(&error));
                     return Err(io::Error::other(format!("download failed after {offset} of {size} bytes: {cause}")));
                 }
                 tokio::time::sleep(FIRST_DELAY * 2_u32.pow(failures - 1)).await;
