@@ -29,6 +29,7 @@ use background::data_backups::DataBackups;
 use background::notifications::{Origin, Sender};
 use background::problem_list::ProblemTask;
 use background::replication::Monitors;
+use background::store_backups::StoreTester;
 use background::volume_moves::MoveActivities;
 use background::volume_usage::VolumeUsages;
 use cluster::{Applied, Command, PathId, State};
@@ -156,6 +157,7 @@ pub struct Api {
     pub(crate) autoscale: AutoscaleDecisions,
     /// Sends test messages.
     pub(crate) notifier: Sender,
+    pub(crate) store_tester: StoreTester,
     /// Resolves image names to digests.
     pub(crate) images: ImageResolver,
     /// The OIDC identity provider.
@@ -183,6 +185,7 @@ impl Api {
             archive: config.archive.clone().map(Archive::new),
             audit: config.archive.clone().map(Audit::new),
             backups: config.tasks.cluster_backups.clone(),
+            store_tester: StoreTester::new(Arc::clone(&unscoped)),
             problems: ProblemTask::new(Arc::clone(&unscoped), config.tasks.clone()),
             costs: CostMeter::new(unscoped, config.tasks.measurements.clone()),
             data_backups: config.tasks.data_backups.clone(),

@@ -9,5 +9,6 @@ pub(crate) mod inventory;
 mod notifications;
 pub(crate) mod orphans;
 pub(crate) mod rebalance;
+mod recovery_key;
 pub(crate) mod routes;
 pub(crate) mod settings;

@@ -584,6 +584,10 @@ impl ControlPlane for FakeControlPlane {
         Some(Plaintext::new(sealed.as_bytes().iter().map(|byte| !byte).collect::<Vec<u8>>()))
     }
 
+    fn decrypt_settings(&self, settings: &model::NodeDefaults) -> model::protocol::DeliveredDefaults {
+        model::protocol::DeliveredDefaults::new(settings, |sealed| self.decrypt_notification_secret(sealed))
+    }
+
     fn decrypt_dns_secret(&self, sealed: &Ciphertext) -> Option<Plaintext> {
         self.decrypt_notification_secret(sealed)
     }

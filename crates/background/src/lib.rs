@@ -12,6 +12,7 @@
 //! | [`volume_usage`] | The leader | Collects the disk space that volumes use |
 //! | [`image_copies`] | The leader | Keeps each uploaded image on two nodes, and deletes unused ones |
 //! | [`replication`] | The leader | Watches replicated services, and fails them over |
+//! | [`store_backups`] | The leader | Copies the cluster's state, keys and uploaded images to its store |
 //! | [`node_loss`] | The leader | Restores apps whose node stays lost, if they ask for it |
 //! | [`problem_list`] | The leader | Collects observations, and computes the list of problems |
 //! | [`notifications`] | The leader | Sends notifications and the heartbeat |
@@ -44,6 +45,7 @@ pub mod problem_list;
 pub mod replication;
 pub mod runner;
 pub mod stale_registrations;
+pub mod store_backups;
 pub mod volume_moves;
 pub mod volume_usage;
 pub mod wal_archives;
@@ -68,6 +70,7 @@ use runner::Runner;
 use stale_registrations::RegistrationCleaner;
 use std::path::PathBuf;
 use std::sync::Arc;
+use store_backups::{ServerFiles, StoreBackups, StoreImageTask, StoreStateTask};
 use volume_moves::{MoveActivities, VolumeMoveTask};
 use volume_usage::{VolumeUsageTask, VolumeUsages};
 
@@ -82,6 +85,7 @@ pub struct TaskResults {
     pub monitors: Monitors,
     pub problems: Problems,
     pub deliveries: Deliveries,
+    pub store_backups: StoreBackups,
     pub edge_records: edge_dns::EdgeRecords,
     /// This server's scheduled backups. If `None`, snapshots are only taken on request.
     pub cluster_backups: Option<Backups>,
@@ -96,6 +100,7 @@ pub struct Config {
     pub origin: Origin,
     pub servers: Option<problem_list::ServerQuery>,
     pub consul: Option<consul_agent::Client>,
+    pub server_files: Option<ServerFiles>,
 }
 
 /// Starts all tasks. They stop when the returned runner is dropped.
@@ -120,6 +125,11 @@ pub fn start(control: impl ControlPlane, config: Config, results: &TaskResults) 
     runner.spawn(NodeLossTask::new(handle()));
     runner.spawn(ImageCopyTask::new(handle()));
     runner.spawn(ImageSweepTask::new(handle()));
+    runner.spawn(StoreImageTask::new(handle(), results.store_backups.clone()));
+    if let Some(files) = config.server_files {
+        let name = config.origin.cluster.clone();
+        runner.spawn(StoreStateTask::new(handle(), results.store_backups.clone(), name, files));
+    }
     runner.spawn(edge_dns::EdgeDnsTask::new(handle(), results.edge_records.clone()));
     let sender = Sender::new(handle(), results.deliveries.clone(), config.origin);
     runner.spawn(NotificationTask::new(sender.clone(), results.problems.clone()));

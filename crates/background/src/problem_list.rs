@@ -138,6 +138,7 @@ impl ProblemTask {
             edge_dns_error: self.results.edge_records.error(state),
             channel_errors: self.results.deliveries.channel_errors(state),
             heartbeat_error: self.results.deliveries.heartbeat_error(state),
+            recovery: self.results.store_backups.status(state),
             ..probed
         }
     }

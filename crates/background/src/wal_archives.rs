@@ -117,7 +117,7 @@ fn last_moments(windows: &WindowsByNode, state: &State) -> Vec<DataSnapshot> {
         // A window that ended before an import has the data that the import replaced.
         let imported = app.import.as_ref().filter(|import| import.loaded.contains(&volume));
         let own = windows.values().flatten().flatten().filter(|window| window.app == app.id);
-        let last = own.filter(|window| window.cluster == state.cluster()).max_by_key(|window| window.until)?;
+        let last = own.filter(|window| state.has_had_id(window.cluster)).max_by_key(|window| window.until)?;
         imported.is_none_or(|import| last.from > import.started).then(|| DataSnapshot {
             name: last.source(),
             taken: last.until,

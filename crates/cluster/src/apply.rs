@@ -358,6 +358,12 @@ impl<'a> Applier<'a> {
     }
 
     fn set_node_defaults(&mut self, change: model::DefaultsChange) -> Result<(), Rejected> {
+        if change.recovery.is_some() && self.state.node_defaults.recovery.is_none() {
+            // An older agent would store its backups unencrypted, and take encrypted ones for damaged.
+            if let Some(old) = self.state.nodes().find(|node| !node.description.encrypts_backups()) {
+                return Err(Rejected::InvalidDefaults(model::DefaultsError::OldAgent(old.id().clone())));
+            }
+        }
         let changed = self.state.node_defaults.changed(change).map_err(Rejected::InvalidDefaults)?;
         self.state.check_domain(&changed).map_err(Rejected::InvalidDefaults)?;
         let is_new = |path: &&model::PathId| self.state.node_defaults.previews.users_secret() != Some(*path);

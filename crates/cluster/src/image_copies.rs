@@ -47,6 +47,15 @@ pub fn steps<'a>(
     })
 }
 
+/// Returns the images whose nodes are all lost or removed, most recently uploaded first.
+pub fn lost(state: &State) -> Vec<(&String, &StoredImage)> {
+    let live: BTreeSet<u64> = state.nodes().filter(|node| !node.is_lost()).map(|node| node.description.agent).collect();
+    let lost = state.stored_images().filter(|(_, image)| image.holders.is_disjoint(&live));
+    let mut images: Vec<_> = lost.map(|(name, image)| (name, &**image)).collect();
+    images.sort_by_key(|(_, image)| Reverse(image.uploaded));
+    images
+}
+
 /// Returns whether fewer of the `reliable` agents store an image than could.
 pub fn lacks_copies(image: &StoredImage, reliable: &BTreeSet<u64>) -> bool {
     image.holders.intersection(reliable).count() < IMAGE_COPIES.min(reliable.len())

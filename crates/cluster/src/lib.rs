@@ -47,6 +47,7 @@ pub mod idleness;
 pub mod image_copies;
 pub mod liveness;
 pub mod node_loss;
+pub mod rebuilt;
 pub mod recovery;
 mod rejected;
 pub mod release_stats;

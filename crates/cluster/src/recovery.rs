@@ -174,7 +174,7 @@ pub fn last_good_backup<'a>(
     // Another instance's backup would duplicate that instance's data.
     let is_single = app.instance_count() <= 1 || app.is_replicated();
     let is_earlier = |it: &&DataSnapshot| {
-        let is_ours = it.origin.cluster.is_none_or(|cluster| cluster == state.cluster());
+        let is_ours = it.origin.cluster.is_none_or(|cluster| state.has_had_id(cluster));
         is_single && is_ours && it.app == app.id
     };
     own.or_else(imported).or_else(|| readable().filter(is_earlier).max_by_key(|it| it.taken))

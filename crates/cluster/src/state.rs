@@ -189,6 +189,9 @@ pub struct State {
     /// Index ranges lost in restores from backups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) gaps: Vec<Gap>,
+    /// The IDs that the cluster had before it was rebuilt on new hosts, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) former_ids: Vec<ClusterId>,
     /// The progress of the latest restore from a backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) restore: Option<Arc<Restore>>,
@@ -242,6 +245,7 @@ impl PartialEq for State {
             && self.costs == other.costs
             && self.node_defaults == other.node_defaults
             && self.ledgers == other.ledgers
+            && self.former_ids == other.former_ids
             && self.retained_moves == other.retained_moves
             && (&self.restore, &self.changed_secrets) == (&other.restore, &other.changed_secrets)
             && (&self.gateways, &self.approved_edges) == (&other.gateways, &other.approved_edges)

@@ -108,6 +108,9 @@ pub trait ControlPlane: Send + Sync + 'static {
     /// Decrypts the URL or signing secret of a notification channel or the heartbeat. It cannot decrypt other secrets.
     fn decrypt_notification_secret(&self, sealed: &Ciphertext) -> Option<Plaintext>;
 
+    /// Decrypts the stores' credentials and the snapshot keys of these settings. It cannot decrypt other secrets.
+    fn decrypt_settings(&self, settings: &model::NodeDefaults) -> model::protocol::DeliveredDefaults;
+
     /// Decrypts the credentials for the edges' DNS records. It cannot decrypt other secrets.
     fn decrypt_dns_secret(&self, sealed: &Ciphertext) -> Option<Plaintext>;
 
@@ -182,8 +185,14 @@ pub trait BlobStore: Send {
     /// Sends a request that has no response.
     async fn send(&mut self, request: &BlobRequest) -> Result<(), String>;
 
-    /// Sends a request and waits for its response, which is never `Working` or `Failed`.
-    async fn call(&mut self, request: &BlobRequest) -> Result<BlobResponse, String>;
+    /// Waits for a response, which is never `Working` or `Failed`.
+    async fn next_response(&mut self) -> Result<BlobResponse, String>;
+
+    /// Sends a request and waits for its response.
+    async fn call(&mut self, request: &BlobRequest) -> Result<BlobResponse, String> {
+        self.send(request).await?;
+        self.next_response().await
+    }
 }
 
 /// One pass of a volume move.

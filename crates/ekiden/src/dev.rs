@@ -140,7 +140,9 @@ pub(crate) async fn run(
         cluster: "dev".to_owned(),
         ..api::Config::default()
     };
-    let served = server.serve((http, None), api, background::Config::default(), &registry, shutdown).await;
+    let server_files = Some(crate::server_files::reader(server.data_dir.clone(), None));
+    let tasks = background::Config { server_files, ..background::Config::default() };
+    let served = server.serve((http, None), api, tasks, &registry, shutdown).await;
     greeting.abort();
     agent_shutdown.cancel();
     if config.data_dir.is_none() && control.local().n_instances() > 0 {

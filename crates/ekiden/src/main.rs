@@ -48,6 +48,8 @@ mod restore;
 #[cfg(target_os = "linux")]
 mod server;
 #[cfg(target_os = "linux")]
+mod server_files;
+#[cfg(target_os = "linux")]
 mod ui;
 
 use clap::CommandFactory;

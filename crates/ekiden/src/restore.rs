@@ -3,6 +3,7 @@
 use crate::config::ServerDir;
 use crate::process::print_stderr;
 use anyhow::{Context, bail};
+use cluster::rebuilt::Purpose;
 use control::snapshot;
 use identity::{Ca, Keyring, Role, Subject};
 use scheduler::restoring;
@@ -20,10 +21,16 @@ pub(crate) struct RestoreArgs {
     /// Restore without the cluster's keys; every agent must join again and every secret must be set again
     #[arg(long)]
     without_keys: bool,
+    /// Forget all nodes, and give the cluster a new ID; `ekiden cluster restore` runs this on its first host
+    #[arg(long, conflicts_with = "without_keys")]
+    hosts_lost: bool,
+    /// Make the cluster a restore drill, which only reads its store, sends no notifications and runs no jobs
+    #[arg(long, requires = "hosts_lost")]
+    drill: bool,
 }
 
 /// Creates a single-server cluster from a snapshot.
-pub(crate) fn restore(RestoreArgs { file, dir, without_keys }: &RestoreArgs) -> anyhow::Result<()> {
+pub(crate) fn restore(RestoreArgs { file, dir, without_keys, hosts_lost, drill }: &RestoreArgs) -> anyhow::Result<()> {
     let data_dir = &dir.path()?;
     let name = file.display();
     let bytes = read(file).with_context(|| format!("cannot read {name}"))?;
@@ -33,7 +40,8 @@ pub(crate) fn restore(RestoreArgs { file, dir, without_keys }: &RestoreArgs) -> 
     let lacks = match (&authority, &keys) {
         (None, _) => Some("the CA key is missing".to_owned()),
         (_, None) => Some("the encryption keys for secrets are missing".to_owned()),
-        _ if !closed.is_empty() => {
+        // A backup in the store has its keys beside it, so there are no newer ones.
+        _ if !closed.is_empty() && !hosts_lost => {
             Some(format!("the encryption keys are too old to decrypt {}", summarize_paths(&closed)))
         }
         _ => None,
@@ -44,8 +52,13 @@ pub(crate) fn restore(RestoreArgs { file, dir, without_keys }: &RestoreArgs) -> 
 
     let (cluster, now) = (saved.head.cluster.clone(), SystemTime::now());
     let content = snapshot::summarize(&bytes).with_context(|| format!("cannot restore from {name}"))?;
-    let id = restoring::restore(data_dir, &cluster, saved.state, now)
-        .with_context(|| format!("cannot restore into {}", data_dir.display()))?;
+    let restored = if *hosts_lost {
+        let purpose = if *drill { Purpose::Drill } else { Purpose::Production };
+        restoring::rebuild(data_dir, &cluster, saved.state, now, purpose)
+    } else {
+        restoring::restore(data_dir, &cluster, saved.state, now)
+    };
+    let id = restored.with_context(|| format!("cannot restore into {}", data_dir.display()))?;
     let is_known = authority.is_some();
     let authority = authority.map_or_else(|| Ca::generate(&cluster, now), Ok)?;
     authority.store(data_dir)?;
@@ -55,6 +68,15 @@ pub(crate) fn restore(RestoreArgs { file, dir, without_keys }: &RestoreArgs) -> 
     authority
         .issue_credentials(&Subject { cluster: cluster.clone(), role: Role::Member(id), since: 0 }, now)?
         .store(data_dir)?;
+    if *hosts_lost {
+        print_stderr(&format!(
+            "This host is now server {id}, the only server of cluster `{cluster}`, which has no nodes.\n"
+        ));
+        for secret in closed {
+            print_stderr(&format!("warning: cannot decrypt {secret}; set it again\n"));
+        }
+        return Ok(());
+    }
     print_stderr(&format!(
         "This host is now server {id}, the only server of cluster `{cluster}`. Restored the state of {}: apps {}, \
          instances {}, nodes {}.\n\

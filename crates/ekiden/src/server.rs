@@ -2,7 +2,7 @@
 
 use crate::certificate::CertReloader;
 use crate::config::{LogConfig, ServerArgs, ServerConfig, Violations};
-use crate::{bootstrap, enrollment, files};
+use crate::{bootstrap, enrollment, files, server_files};
 use anyhow::{Context, anyhow};
 use api::server::{Limits, Port};
 use api::shared::logging::Logging;
@@ -99,6 +99,7 @@ pub(crate) async fn run(
     let certificate = kept.as_ref().map(CertReloader::certificate);
     let allowed_hosts = AllowedHosts::new(http_addresses(&config), &config.allowed_hosts);
     let archive = Some(config.member.data_dir.join("history"));
+    let server_files = Some(server_files::reader(config.member.data_dir.clone(), config.file));
     let (cluster, consul) = (config.member.cluster.clone(), config.consul);
     if let Some(own) = config.member.members.get(&config.member.id) {
         identity.save_address(&own.link).context("cannot store this server's advertised address")?;
@@ -112,7 +113,7 @@ pub(crate) async fn run(
     }
     let consul = consul.map(|consul| consul_agent::Client::new(&consul)).transpose();
     let consul = consul.context("cannot create a Consul client for `consul.address`")?;
-    let tasks = background::Config { grafana: config.grafana, consul, ..background::Config::default() };
+    let tasks = background::Config { grafana: config.grafana, consul, server_files, ..background::Config::default() };
     let cluster_backups = config.backup.map(|schedule| Backups::new(schedule, &cluster, &registry)).transpose();
     let cluster_backups = cluster_backups.context("cannot register the metrics of scheduled backups")?;
     let config = api::Config {
@@ -154,7 +155,7 @@ pub(crate) struct Server {
     /// Stops the replica. It is separate from the API's token, because in-flight requests need the replica to finish.
     member_shutdown: CancellationToken,
     fatal: oneshot::Receiver<scheduler::replica::Error>,
-    data_dir: PathBuf,
+    pub(crate) data_dir: PathBuf,
 }
 
 impl Server {

@@ -17,6 +17,7 @@ mod recovery;
 mod replicas;
 mod routes;
 mod servers;
+mod store_backups;
 mod store_writes;
 mod volumes;
 
@@ -52,6 +53,7 @@ pub fn problems(state: &State, observations: &Observations, now: ClusterTime) ->
     recovery::check(input, &mut found);
     routes::check(input, &mut found);
     servers::check(input, &mut found);
+    store_backups::check(input, &mut found);
     volumes::check(input, &mut found);
     store_writes::check(input, &mut found);
     nodes::check(input, &mut found);

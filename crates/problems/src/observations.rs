@@ -28,6 +28,8 @@ pub struct Observations {
     /// Why the last attempt to reach each notification channel failed, if it did.
     pub channel_errors: BTreeMap<String, String>,
     pub heartbeat_error: Option<String>,
+    /// The backups of the cluster in its store, if it has a recovery key.
+    pub recovery: Option<v3::RecoverySettings>,
     /// The status of each app's scheduled backups.
     pub backups: BTreeMap<AppId, cluster::backups::Report>,
     pub volume_usage: BTreeMap<NodeId, Observed<VolumeUsage>>,

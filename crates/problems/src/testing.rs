@@ -10,6 +10,7 @@ mod outcomes;
 mod routes;
 mod scenario;
 mod servers;
+mod store_backups;
 
 pub use scenario::Scenario;
 
@@ -30,6 +31,7 @@ pub fn scenario(kind: Kind) -> Scenario {
     recipes.extend(operations::RECIPES);
     recipes.extend(outcomes::RECIPES);
     recipes.extend(notifications::RECIPES);
+    recipes.extend(store_backups::RECIPES);
     let recipe = recipes.iter().find(|recipe| recipe.0 == kind);
     let mut scenario = Scenario::healthy();
     recipe.unwrap_or_else(|| panic!("{} has no scenario", kind.code())).1(&mut scenario);

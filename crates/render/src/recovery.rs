@@ -1,6 +1,7 @@
 //! Renders the recovery steps: the missing data or secret, and the command that restores it.
 
 use cluster::node_loss;
+use cluster::rebuilt::{self, DataSource};
 use cluster::recovery::{self, BackupSearch, Loss, Remedy, Unread};
 use cluster::scheduling::launch_hold::describe_missing;
 use cluster::scheduling::replica_status;
@@ -20,9 +21,9 @@ pub fn recovery_steps(state: &State, path: &PathId, search: &BackupSearch) -> Ve
             id: app.id.to_string(),
             apps: vec![app.id.to_string()],
             message: impasse.message,
-            backup: None,
             advice: impasse.advice,
             command: impasse.command,
+            ..RecoveryStep::default()
         }));
     }
     steps.extend(state.changed_secrets().filter_map(|secret| secret_step(state, path, secret)));
@@ -67,9 +68,9 @@ fn secret_step(state: &State, path: &PathId, secret: &PathId) -> Option<Recovery
             apps.join(", ")
         ),
         apps,
-        backup: None,
         advice,
         command: Some(command),
+        ..RecoveryStep::default()
     })
 }
 
@@ -113,15 +114,35 @@ fn data_step(state: &State, app: &App, loss: Loss<'_>, search: &BackupSearch) ->
             "{advice}; if you removed the app after the cluster's backup, run `ekiden app remove {id}` instead"
         );
     }
+    let source = match loss {
+        Loss::Missing(missing) => rebuilt::data_source(state, app, missing, snapshot, search),
+        _ => None,
+    };
     RecoveryStep {
         kind: kind.to_owned(),
         id: id.to_string(),
         apps: vec![id.to_string()],
         message,
         backup,
+        volume: has_several_volumes(state, app).then(|| volume.to_string()),
+        source: source.map(|source| source_name(source).to_owned()),
         advice,
         command,
     }
+}
+
+const fn source_name(source: DataSource) -> &'static str {
+    match source {
+        DataSource::Backup => "backup",
+        DataSource::Empty => "empty",
+        DataSource::Lacking => "lacking",
+        DataSource::Unknown => "unknown",
+    }
+}
+
+/// Replicas have the same data, so they count as one.
+fn has_several_volumes(state: &State, app: &App) -> bool {
+    state.active_volumes(app).count() + app.missing.len() > 1 && !app.is_replicated()
 }
 
 /// Describes what `onNodeLoss: restore` is going to do, as the end of a sentence.
@@ -179,7 +200,7 @@ fn import_advice(
 ) -> (Option<String>, String) {
     let (id, node) = (&app.id, loss.node());
     let mut flags = String::new();
-    if state.active_volumes(app).count() + app.missing.len() > 1 && !app.is_replicated() {
+    if has_several_volumes(state, app) {
         flags = format!(" --volume {}", loss.volume());
     }
     if matches!(loss, Loss::Unreachable(volume) if state.unreachable_writer(volume).is_some()) {
@@ -191,6 +212,7 @@ fn import_advice(
                 "if the disk of {node} survives, start its agent and re-enroll it as its log says, to keep all data; otherwise "
             )
         }
+        Loss::Missing(missing) if missing.cause == MissingCause::HostsLost => String::new(),
         Loss::Disappeared(_) => format!("if a disk of {node} is not mounted, mount it; otherwise "),
         _ if state.node(node).is_some_and(|it| it.is_lost()) => {
             format!("bring {node} back to keep all data; if it is gone or powered off for good, ")

@@ -49,8 +49,7 @@ impl BlobStore for BlobLink {
         if matches!(sent, Ok(Ok(()))) { Ok(()) } else { Err(self.lost()) }
     }
 
-    async fn call(&mut self, request: &BlobRequest) -> Result<BlobResponse, String> {
-        self.send(request).await?;
+    async fn next_response(&mut self) -> Result<BlobResponse, String> {
         loop {
             let response = self.receive().await?;
             if response != BlobResponse::Working {

@@ -552,6 +552,10 @@ impl ControlPlane for Control {
         self.hub().vault().decrypt(&model::notification::secret_path(), sealed)
     }
 
+    fn decrypt_settings(&self, settings: &model::NodeDefaults) -> model::protocol::DeliveredDefaults {
+        self.hub().vault().decrypt_settings(settings)
+    }
+
     fn decrypt_dns_secret(&self, sealed: &Ciphertext) -> Option<Plaintext> {
         self.hub().vault().decrypt(&model::EdgeDns::secret_path(), sealed)
     }

@@ -509,8 +509,7 @@ impl AgentWriter<'_> {
         if is_current || !state.node(&NodeId::new(node))?.description.follows_defaults() {
             return None;
         }
-        let path = NodeDefaults::secret_path();
-        let delivered = DeliveredDefaults::new(defaults, |sealed| self.hub.vault().decrypt(&path, sealed));
+        let delivered = self.hub.vault().decrypt_settings(defaults).for_agents();
         self.defaults = Some(Arc::clone(defaults));
         self.resend_at = (!delivered.is_complete()).then(|| Instant::now() + RESEND_DEFAULTS_AFTER);
         Some(delivered)

@@ -2,10 +2,12 @@
 //!
 //! [`cluster::restored`] adjusts the state so that agents accept it. This module writes it out as the server's log.
 
+use crate::control::random_cluster;
 use crate::log::{Dir, Error as LogError, Frame, Log, LogPosition, Options, Recovered, SnapshotFile, write_snapshot};
 use crate::machine::StateMachine;
 use crate::recovery::chown_to_dir_owner;
 use crate::route_certificates::key_purpose;
+use cluster::rebuilt::Purpose;
 use cluster::restored::first_entry;
 use cluster::{Ciphertext, Member, PathId, State, Timestamp};
 use identity::Keyring;
@@ -40,6 +42,21 @@ pub enum Error {
 /// # Errors
 /// See [`Error`].
 pub fn restore(path: &Path, cluster: &str, state: State, now: SystemTime) -> Result<u64, Error> {
+    write_log(path, cluster, state, now, |restored| restored)
+}
+
+/// Like [`restore`], for a cluster that has lost all its hosts. See [`State::rebuilt`].
+pub fn rebuild(path: &Path, cluster: &str, state: State, now: SystemTime, purpose: Purpose) -> Result<u64, Error> {
+    write_log(path, cluster, state, now, |restored| restored.rebuilt(random_cluster(), purpose))
+}
+
+fn write_log(
+    path: &Path,
+    cluster: &str,
+    state: State,
+    now: SystemTime,
+    adjust: impl FnOnce(State) -> State,
+) -> Result<u64, Error> {
     let now = Timestamp(now.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_millis() as u64);
     let (entry, id) = (first_entry(now), state.restoring_member());
     if entry <= state.index() || now < state.time() {
@@ -52,7 +69,7 @@ pub fn restore(path: &Path, cluster: &str, state: State, now: SystemTime) -> Res
     }
     let disk = dir.claim(cluster, id, &[])?.disk;
     // The server records its addresses once it is the leader.
-    let state = state.restored(entry, Member { disk, ..Member::default() });
+    let state = adjust(state.restored(entry, Member { disk, ..Member::default() }));
     let mark = LogPosition { index: state.index(), term: TERM };
     let data = State::save(&state.view()).into();
     write_snapshot(&*dir, &SnapshotFile { mark, voters: vec![id], learners: Vec::new(), next_frame: 1, data })?;

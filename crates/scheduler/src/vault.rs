@@ -5,7 +5,8 @@
 
 use cluster::{AppSpec, Ciphertext, InstanceId, PathId, Plaintext, State};
 use identity::{DecryptError, Error, Identity, Keyring};
-use model::protocol::{Assignment, Secrets};
+use model::NodeDefaults;
+use model::protocol::{Assignment, DeliveredDefaults, Secrets};
 use std::path::PathBuf;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, SystemTime};
@@ -92,6 +93,10 @@ impl Vault {
             (order.instance, due.collect::<Secrets>())
         });
         opened.filter(|it| !it.1.is_empty()).collect()
+    }
+
+    pub(crate) fn decrypt_settings(&self, settings: &NodeDefaults) -> DeliveredDefaults {
+        DeliveredDefaults::new(settings, |sealed| self.decrypt(&NodeDefaults::secret_path(), sealed))
     }
 
     /// Returns an app's registry credentials, if it has any.

@@ -501,8 +501,8 @@ fn image_changes() -> [(&'static str, Command); 5] {
     ]
 }
 
-/// Every change of the notification settings and of a ledger.
-fn notification_changes() -> [(&'static str, Command); 4] {
+/// Every change of the notification settings and of a ledger, and the recovery key.
+fn notification_changes() -> [(&'static str, Command); 5] {
     use model::notification::*;
     let (url, name, key) = (|| model::Ciphertext::new(vec![1]), || "chat".to_owned(), || "node-lost:n1".to_owned());
     let put = |kind| {
@@ -538,7 +538,10 @@ fn notification_changes() -> [(&'static str, Command); 4] {
         LedgerUpdate { revision: 3, cursor: 4, incidents: vec![incident], resolved: [id].into(), events, sends: true };
     let ledger = |change| Command::ChangeLedger { channel: name(), change: Box::new(change) };
     let change = Box::new(model::DefaultsChange { notifications, ..model::DefaultsChange::default() });
+    let recovery = Some(model::RecoverySetting { recipient: name(), data_key: key(), is_confirmed: true });
+    let recovery = Box::new(model::DefaultsChange { recovery, ..model::DefaultsChange::default() });
     [
+        ("set_node_defaults_recovery", Command::SetNodeDefaults { change: recovery }),
         ("set_node_defaults_notifications", Command::SetNodeDefaults { change }),
         ("change_ledger", ledger(LedgerChange::Update(update))),
         ("change_ledger_delivered", ledger(LedgerChange::Delivered(7))),

@@ -74,6 +74,10 @@ kinds! {
     ClusterBackupOld("cluster-backup-old", Critical, "backups", "EkidenBackupOld");
     /// The cluster state has no backups.
     ClusterBackupOff("cluster-backup-off", Notice, "backups", "cluster-backup-off");
+    /// The cluster's backups and keys are only on its own hosts.
+    ClusterBackupOnHosts("cluster-backup-on-hosts", Notice, "backups", "cluster-backup-on-hosts");
+    /// Nobody has confirmed a copy of the recovery key.
+    RecoveryKeyUnconfirmed("recovery-key-unconfirmed", Warning, "backups", "recovery-key-unconfirmed");
 
     /// An upgrade is incomplete.
     VersionsDiffer("versions-differ", Notice, "versions", "versions-differ");
@@ -189,6 +193,8 @@ kinds! {
     StoreUnreadable("store-unreadable", Critical, "store", "store-unreadable", hold_s: 30);
     /// A node cannot write to its snapshot store.
     StoreUnwritable("store-unwritable", Critical, "store", "store-unwritable");
+    /// The leader cannot copy the cluster's state or images to the store.
+    StoreBackupFailing("store-backup-failing", Critical, "store", "store-backup-failing", hold_s: 60);
     /// A node does not read an earlier snapshot store.
     EarlierStoreUnread("earlier-store-unread", Warning, "store", "earlier-store-unread");
 

@@ -106,7 +106,9 @@ pub use route::{
 };
 pub use run_policy::{Quota, RunPolicy, RunPolicyList};
 pub use secret::{Secret, SecretList, SecretRequest, SecretUser, SecretVersion};
-pub use settings::{ClusterSettings, ClusterSettingsChange, NodeSettings, PreviewAuth, SnapshotStore};
+pub use settings::{
+    ClusterSettings, ClusterSettingsChange, NodeSettings, PreviewAuth, RecoveryKey, RecoverySettings, SnapshotStore,
+};
 pub use token::{Audit, AuditEntry, Token, TokenList, TokenRequest};
 pub use usage::{InstanceUsage, Usage, UsageNotice, UsagePoint};
 pub use version::{

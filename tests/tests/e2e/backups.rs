@@ -1,10 +1,11 @@
 //! Restores a cluster from a backup after losing all servers, without disturbing running containers.
 
-use crate::harness::cluster::{Task, list};
+use crate::harness::cluster::{Task, list, text};
 use crate::harness::ekiden::run_cli;
+use crate::harness::process::stdout_of;
 use crate::harness::wait::{print_measurement, timed};
 use crate::harness::world::World;
-use crate::harness::{Consul, Tool, docker, eventually, have, seconds, web};
+use crate::harness::{Consul, Tool, docker, eventually, have, http, seconds, web};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -77,4 +78,39 @@ fn restore_from_backup_keeps_containers_running() {
     let new = cluster.settled("/a", 2).into_iter().find(|it| !tasks_of_a.contains(it)).expect("a replacement");
     let container = docker::inspect(new.instance()).expect("the container exists");
     assert!(container["Config"]["Env"].to_string().contains("WORD=horse"), "{}", container["Config"]["Env"]);
+}
+
+#[test]
+fn age_opens_the_backup_in_the_store_and_a_cluster_is_rebuilt_from_it() {
+    if !have(&[Tool::Age]) {
+        return;
+    }
+    let mut world = World::<1>::start();
+    let cluster = world.servers[0].cluster;
+    let [store, key, archive] =
+        ["store", "key", "backup.tar"].map(|name| world.scratch.path(name).display().to_string());
+    std::fs::create_dir(&store).expect("create the store");
+    stdout_of(Tool::Age.path().with_file_name("age-keygen"), &["-o", &key]);
+    eventually("the server accepts a secret", seconds(30), || {
+        match http::send(cluster.http, "PUT", "/v3/secrets/word", br#"{ "value": "horse" }"#) {
+            Ok(response) if response.status == 201 => Ok(()),
+            Ok(response) => Err(response.to_string()),
+            Err(error) => Err(error.to_string()),
+        }
+    });
+    let set = run_cli(&cluster, &["cluster", "settings", "set", "--store", &store, "--recovery-key-file", &key]);
+    assert!(set.code == 0 && set.err.contains("state and keys are in the store"), "{set:?}");
+
+    let latest = |settings: &Value| format!("{store}/_cluster/{}/latest.tar.age", text(&settings["cluster"]));
+    let before = cluster.get("/v3/settings");
+    stdout_of(Tool::Age.path(), &["--decrypt", "-i", &key, "-o", &archive, &latest(&before)]);
+    world.rebuild(archive.as_ref());
+
+    // Its own backup needs the data key, which only the restored keys decrypt.
+    let after = eventually("the rebuilt cluster has a backup", seconds(30), || match cluster.get("/v3/settings") {
+        settings if settings["recovery"]["lastBackup"].is_string() => Ok(settings),
+        settings => Err(settings.to_string()),
+    });
+    assert!(after["cluster"] != before["cluster"] && std::fs::exists(latest(&after)).expect("read the store"));
+    assert_eq!(cluster.get("/v3/secrets")["secrets"][0]["path"], "/word");
 }

@@ -59,7 +59,7 @@ const EDGES: [(&str, &[&str]); 27] = [
     ("consul-agent", &[]),
     ("consulrs_derive", &[]),
     ("control", &["cluster", "model", "snapshot-file"]),
-    ("ctl", &["appfile", "http-client", "perf", "snapshot-file", "wire"]),
+    ("ctl", &["appfile", "http-client", "perf", "snapshot-file", "store", "wire"]),
     ("demo-app", &[]),
     (
         "ekiden",
@@ -464,7 +464,7 @@ mod bad_examples {
                 "wire",
             ],
         ));
-        packages.push(package("ctl", &["appfile", "http-client", "perf", "snapshot-file", "wire"]));
+        packages.push(package("ctl", &["appfile", "http-client", "perf", "snapshot-file", "store", "wire"]));
         packages.push(package("utils", &["serde"]));
         packages.push(package("tests", &["cluster", "ctl"]));
         assert_eq!(

@@ -1890,6 +1890,10 @@ export interface RecoveryStep {
   message: string;
   /** The last good backup of the data, if there is one. */
   backup?: string;
+  /** The volume that an import must name, if the app has several. */
+  volume?: string;
+  /** For data that was lost with all hosts, what `ekiden cluster restore` loads: `backup`, `empty` if the app never had a backup schedule, `lacking` if it has one but no usable backup, or `unknown` until the stores have been read. */
+  source?: string;
   /** What to do, as a sentence that contains `command` in backticks. */
   advice: string;
   /** The command that recovers it. Absent if every choice loses data, or if there is nothing to run. */
@@ -2564,10 +2568,18 @@ export interface ClusterSettings {
   earlierStores: SnapshotStore[];
   /** The IDs of the snapshot keys. The first encrypts new snapshots. */
   snapshotKeyIds: string[];
+  /** The backups of the cluster's state, keys and images in the store, if it has a recovery key. */
+  recovery?: RecoverySettings | null;
+  /** Whether the cluster is a restore drill, which only reads the store. */
+  drill?: boolean;
   /** How the visitors of previews and other environments authenticate, if they must. */
   previewAuth?: PreviewAuth | null;
   /** The only client addresses and networks that reach them, if there are any. */
   previewAllow?: string[];
+  /** The domain of the web UI, the API and previews. */
+  domain?: DomainSettings | null;
+  /** How the cluster keeps its working edges in DNS, if it does. */
+  edgeDns?: EdgeDnsSettings | null;
   /** Where the cluster sends notifications. */
   notifications: NotificationSettings;
   /** What is in effect on each node, if `check` is set. */
@@ -2588,6 +2600,24 @@ export interface SnapshotStore {
   secretAccessKey?: string;
 }
 
+/** The recovery key, and what the current leader has copied to the store. */
+export interface RecoverySettings {
+  /** The first digits of the SHA-256 hash of the public key. */
+  keyId: string;
+  /** Whether a user has confirmed a copy of the key. */
+  keyConfirmed: boolean;
+  /** The time of the last backup of the state. */
+  lastBackup?: string;
+  /** Why the last attempt failed. */
+  backupError?: string;
+  /** The number of uploaded images that must still be copied to the store, or back from it. */
+  pendingImages: number;
+  /** The uploaded images that neither a node nor the store has. */
+  missingImages: string[];
+  /** Why an image could not be copied. */
+  imageError?: string;
+}
+
 /** The authentication of previews. */
 export interface PreviewAuth {
   /** `basic` or `oidc`. In a request, `none` removes the authentication. */
@@ -2596,6 +2626,38 @@ export interface PreviewAuth {
   secret?: string;
   /** With `oidc`, who is admitted: email addresses, `@DOMAIN` or `group:NAME`. Default: anyone who may view the app. */
   users?: string[];
+}
+
+/** The cluster's domain, and the names under it. */
+export interface DomainSettings {
+  /** The domain, such as `example.net`. */
+  name: string;
+  /** The URL of the web UI and the API. */
+  url: string;
+  /** Whether that URL has a valid certificate. */
+  hasCertificate: boolean;
+  /** Why it cannot be obtained or renewed. */
+  certificateProblem?: string;
+  /** The domain under which previews get their hosts. */
+  previewDomain: string;
+  /** The DNS names that must lead to the edges. */
+  dnsNames: string[];
+}
+
+/** How the cluster keeps the addresses of its working edges in DNS. */
+export interface EdgeDnsSettings {
+  /** `rfc2136`, `cloudflare` or `hook`. */
+  provider: string;
+  /** With `rfc2136`, the name server. */
+  server?: string;
+  /** With `rfc2136`, the name of the TSIG key. */
+  tsigKey?: string;
+  /** The names of the records. */
+  names: string[];
+  /** The public addresses of each edge, by node. An empty list means that they are unknown. */
+  addresses: Record<string, string[]>;
+  /** Why the last update failed. */
+  error?: string;
 }
 
 /** Where the cluster sends notifications. It has no channel's URL, because a URL is a secret. */
@@ -2656,6 +2718,8 @@ export interface NodeSettings {
   readErrors: string[];
   /** The stores that it has used, but that neither its configuration nor the cluster settings name any longer. */
   unlistedStores: string[];
+  /** What its store lacks, although it is writable. */
+  limitations?: string[];
 }
 
 /** Body of `PATCH /v3/settings`. Absent settings stay as they are. */
@@ -2666,14 +2730,48 @@ export interface ClusterSettingsChange {
   snapshotStore?: SnapshotStore | null;
   /** Keys to add, each of at least 32 characters. The first encrypts from now on. No request returns them. */
   snapshotKeys?: string[];
+  /** Encrypt everything in the store, and also keep the cluster's state, keys and images there, for this key. */
+  recoveryKey?: RecoveryKey | null;
   /** The URL of an earlier store that nodes must no longer read. Its data is not deleted. */
   forgetStore?: string;
   /** How the visitors of previews and other environments authenticate. */
   previewAuth?: PreviewAuth | null;
   /** The only client addresses and networks that reach them. An empty list admits all. */
   previewAllow?: string[];
+  /** The domain of the web UI, the API and previews, such as `example.net`. `none` unsets it. */
+  domain?: string;
+  /** A change of how the cluster keeps its working edges in DNS. */
+  edgeDns?: EdgeDnsSettingsChange | null;
   /** A change of the notification channels or the heartbeat. */
   notifications?: NotificationSettingsChange | null;
+}
+
+/** A recovery key. The cluster never gets its private half. */
+export interface RecoveryKey {
+  /** The public key from `age-keygen`, such as `age1…`. */
+  publicKey: string;
+  /** Whether the private key is saved outside the cluster and the store. */
+  confirmed: boolean;
+  /** Whether it may replace another recovery key. New backups then also get a new snapshot key. */
+  replace: boolean;
+}
+
+/** A change of the settings for the edges' DNS records. Absent settings stay as they are. */
+export interface EdgeDnsSettingsChange {
+  /** `rfc2136`, `cloudflare` or `hook`, with all of its fields. `none` leaves the records as they are from now on. */
+  provider?: string;
+  /** With `rfc2136`, the primary name server as `HOST` or `HOST:PORT`. */
+  server?: string;
+  /** With `rfc2136`, the name of the TSIG key. */
+  tsigKey?: string;
+  /** With `rfc2136`, the key's algorithm. Default: `hmac-sha256`. */
+  tsigAlgorithm?: string;
+  /** The TSIG key's secret in Base64, or Cloudflare's API token. No request returns it. */
+  secret?: string;
+  /** The names of the records. An empty list uses those of the cluster's domain. */
+  names?: string[];
+  /** The public addresses of edges, by node. An empty list restores the node's own. */
+  addresses?: Record<string, string[]>;
 }
 
 /** A change of the notification settings. Absent settings stay as they are. */
@@ -3253,6 +3351,8 @@ export interface Environment {
   shared?: SharedResource[];
   /** Whether its jobs and release commands may change the data that it shares. */
   allowBaseMigration?: boolean;
+  /** Whether it is a preview that gets no URLs, because the cluster has no domain. */
+  needsDomain?: boolean;
 }
 
 /** An app in an environment, with its addresses. */
@@ -4676,6 +4776,8 @@ export interface Session {
   provider?: string;
   /** Whether all servers and agents can pass input to a job. Absent if the caller has no access. */
   canAttach?: boolean;
+  /** The URL of the web UI and the API under the cluster's domain, once it has a certificate. Absent if the caller has no access. */
+  publicUrl?: string;
 }
 
 /** Body of `POST /v3/session`. */

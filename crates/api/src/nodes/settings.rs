@@ -1,6 +1,6 @@
 //! Shows and changes the cluster settings. Their secrets are encrypted on arrival and never returned.
 
-use super::{domain, edge_dns, notifications};
+use super::{domain, edge_dns, notifications, recovery_key};
 use crate::context::Api;
 use crate::route_auth;
 use crate::transport::error::Error;
@@ -14,7 +14,7 @@ use model::gateway::AuthMethod;
 use model::protocol::{DataQuery, DeliveredStore, StoreReport};
 use model::{
     DefaultsChange, NodeDefaults, NodeDescription, Plaintext, PreviewAuthChange, SnapshotKeySetting, StoreChange,
-    StoreLocation, StoreSetting, snapshot_key_id,
+    StoreLocation, StoreSetting,
 };
 use wire::parse::{self, RequestedStore, SettingsRequest};
 use wire::v3;
@@ -35,15 +35,16 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
 /// `PATCH /v3/settings?force=`
 pub(crate) async fn change(api: &Api, request: &Request) -> Result<Response, Error> {
     let force = request.query.flag("force", false)?;
-    let requested = parse::cluster_settings(&request.object()?)?;
+    let mut requested = parse::cluster_settings(&request.object()?)?;
     domain::check(api, requested.domain.as_ref())?;
     let state = api.state().await?;
+    let recovery = recovery_key::prepare(state.node_defaults(), &mut requested)?;
     let mut prepared = notifications::prepare(api, &state, &requested.notifications)?;
-    let change = DefaultsChange { notifications: prepared.changes, ..encrypt(api, &requested)? };
+    let change = DefaultsChange { notifications: prepared.changes, recovery, ..encrypt(api, &requested)? };
     let change = DefaultsChange { edge_dns: edge_dns::prepare(api, &state, &requested.edge_dns)?, ..change };
     edge_dns::test(api, &state, &requested.edge_dns, &change).await?;
     // Nodes are not asked about a change that would be rejected anyway.
-    state.node_defaults().changed(change.clone()).map_err(|error| Error::Argument(error.to_string()))?;
+    let changed = state.node_defaults().changed(change.clone()).map_err(|error| Error::Argument(error.to_string()))?;
     if let Some(PreviewAuthChange::Require(method)) = &change.preview_auth {
         let problem = route_auth::problem(&api.control, api.config.login.is_some(), &state, method);
         problem.map_or(Ok(()), |why| Err(Error::Argument(format!("cannot protect previews: {why}"))))?;
@@ -55,8 +56,11 @@ pub(crate) async fn change(api: &Api, request: &Request) -> Result<Response, Err
             )));
         }
     }
-    if let Some(RequestedStore::Shared(store)) = requested.store.as_ref().filter(|_| !force) {
+    if let Some(RequestedStore::Shared(store)) = requested.store.as_ref().filter(|_| !force && !changed.is_drill) {
         require_writable(&check_nodes(api, &state, Some(store)).await)?;
+    }
+    if changed.recovery.is_some() && (change.store.is_some() || state.node_defaults().recovery.is_none()) && !force {
+        recovery_key::require_usable_store(api, state.cluster(), &changed).await?;
     }
     api.submit(request, Command::SetNodeDefaults { change: Box::new(change) }).await?;
     let state = api.state().await?;
@@ -83,8 +87,7 @@ fn encrypt(api: &Api, requested: &SettingsRequest) -> Result<DefaultsChange, Err
     };
     let mut keys = Vec::new();
     for key in &requested.keys {
-        let id = snapshot_key_id(&control::truncated_sha256(key.expose()).0.to_be_bytes());
-        keys.push(SnapshotKeySetting { id, sealed: seal(key)? });
+        keys.push(SnapshotKeySetting { id: recovery_key::key_id(key), sealed: seal(key)? });
     }
     Ok(DefaultsChange {
         exec: requested.exec,
@@ -135,6 +138,8 @@ fn render(api: &Api, state: &State, checked: Vec<Checked>) -> v3::ClusterSetting
         snapshot_store: defaults.store.as_ref().map(store),
         earlier_stores: defaults.earlier_stores.iter().map(store).collect(),
         snapshot_key_ids: defaults.keys.iter().map(|key| key.id.clone()).collect(),
+        recovery: api.config.tasks.store_backups.status(state),
+        drill: defaults.is_drill,
         preview_auth: defaults.previews.auth.as_ref().map(render_auth),
         preview_allow: defaults.previews.allow.iter().map(ToString::to_string).collect(),
         domain: domain::render(api, state),
@@ -168,5 +173,6 @@ fn render_node(defaults: &NodeDefaults, Checked { node, report }: Checked) -> v3
         write_error: report.write_error,
         read_errors: report.read_errors,
         unlisted_stores: report.unlisted,
+        limitations: report.limitations,
     }
 }

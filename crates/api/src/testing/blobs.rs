@@ -52,6 +52,10 @@ impl BlobStore for FakeBlobStore {
         Ok(())
     }
 
+    async fn next_response(&mut self) -> Result<BlobResponse, String> {
+        Err("the fake store keeps no content".to_owned())
+    }
+
     async fn call(&mut self, request: &BlobRequest) -> Result<BlobResponse, String> {
         let mut disks = self.disks.lock();
         match request {

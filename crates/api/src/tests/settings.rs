@@ -53,6 +53,43 @@ async fn a_bad_change_changes_nothing() {
 }
 
 #[tokio::test]
+async fn a_recovery_key_needs_a_working_store_and_agents_that_encrypt() {
+    const FIRST: &str = "age1t7rxyev2z3rw82stdlrrepyc39nvn86l5078zqkf5uasdy86jp6svpy7pa";
+    const SECOND: &str = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
+    let dir = tempfile::tempdir().unwrap();
+    let change =
+        |url: &std::path::Path, key| json!({ "snapshotStore": { "url": url }, "recoveryKey": { "publicKey": key } });
+    let (old, world) = (TestApi::new(), setup(&Grants::default()));
+    old.fake.apply(Principal::Leader, Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
+    for (api, body, reason) in [
+        (&old, change(dir.path(), FIRST), "too old to encrypt"),
+        (&world, change(&dir.path().join("unmounted"), FIRST), "fails on the leader"),
+        (&world, change(dir.path(), "AGE-SECRET-KEY-1"), "age public key"),
+        (&world, json!({ "recoveryKey": { "publicKey": FIRST } }), "needs a store"),
+    ] {
+        let response = api.call("PATCH /v3/settings", body).await;
+        assert!(response.status >= 400 && response.text.contains(reason), "{} {}", response.status, response.text);
+        assert!(cluster::is_default(api.fake.state().node_defaults()));
+    }
+
+    let first = world.call("PATCH /v3/settings", change(dir.path(), FIRST)).await;
+    assert!(first.status == 200 && !first.text.contains(FIRST), "{}", first.text);
+    let data_key = || world.fake.state().node_defaults().recovery.clone().unwrap().data_key;
+    let wrong_copy = world.call("PATCH /v3/settings", json!({ "recoveryKey": { "publicKey": SECOND } })).await;
+    assert!(wrong_copy.status == 422 && wrong_copy.text.contains("not the cluster's"), "{}", wrong_copy.text);
+    for (body, is_confirmed, rotates) in [
+        (json!({ "recoveryKey": { "publicKey": FIRST, "confirmed": true } }), true, false),
+        (json!({ "recoveryKey": { "publicKey": FIRST } }), true, false),
+        (json!({ "snapshotKeys": [KEY] }), true, true),
+        (json!({ "recoveryKey": { "publicKey": SECOND, "replace": true } }), false, true),
+    ] {
+        let before = data_key();
+        let settings = world.call("PATCH /v3/settings", body).await.json();
+        assert_eq!((&settings["recovery"]["keyConfirmed"], data_key() != before), (&json!(is_confirmed), rotates));
+    }
+}
+
+#[tokio::test]
 async fn a_node_overrides_exec_in_both_directions() {
     let plain = Grants::default;
     for (grants, expected) in

@@ -181,9 +181,15 @@ fn rejection_code(rejected: &Rejected) -> Code {
             Code::SecretUsed
         }
         Rejected::InvalidDefaults(model::DefaultsError::ApiHostTaken { .. }) => Code::RouteTaken,
-        Rejected::InvalidDefaults(model::DefaultsError::DomainWithoutTokens | model::DefaultsError::NoDnsNames) => {
-            Code::Invalid
-        }
+        Rejected::InvalidDefaults(
+            model::DefaultsError::DomainWithoutTokens
+            | model::DefaultsError::NoDnsNames
+            | model::DefaultsError::OldAgent(_),
+        )
+        | Rejected::InvalidRoute { .. }
+        | Rejected::CannotWake { .. }
+        | Rejected::NoImage { .. }
+        | Rejected::TooManyImages => Code::Invalid,
         Rejected::TooManySecrets => Code::TooManySecrets,
         Rejected::FormatNotEnabled => Code::UpgradeRequired,
         Rejected::FormerMember { .. }
@@ -216,10 +222,6 @@ fn rejection_code(rejected: &Rejected) -> Code {
         Rejected::SecretsFileMissing { .. } => Code::SecretsFileMissing,
         Rejected::ForeignService { .. } => Code::ForeignService,
         Rejected::RouteTaken { .. } => Code::RouteTaken,
-        Rejected::InvalidRoute { .. }
-        | Rejected::CannotWake { .. }
-        | Rejected::NoImage { .. }
-        | Rejected::TooManyImages => Code::Invalid,
         Rejected::ServiceTaken(_) => Code::ServiceTaken,
         Rejected::TooManyDeployments { .. } => Code::TooManyDeployments,
         Rejected::Locked { .. } => Code::Locked,

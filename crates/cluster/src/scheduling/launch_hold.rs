@@ -2,7 +2,7 @@
 
 use crate::state::State;
 use crate::state::shared_volumes::SharerWait;
-use model::{App, AppId, MissingCause, MissingVolume, NodeId, NodeStatus, PathId};
+use model::{App, AppId, MissingCause, MissingVolume, Network, NodeId, NodeStatus, PathId, Volume};
 
 /// Why an app's launches wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,6 +23,8 @@ pub enum LaunchHold {
     SharedVolume(SharerWait),
     /// Another operation has a claim that it needs.
     Operation(model::operation::Conflict),
+    /// The cluster is a restore drill, which runs at most this many instances of the app.
+    Drill(u32),
 }
 
 impl LaunchHold {
@@ -30,6 +32,10 @@ impl LaunchHold {
     pub fn of(state: &State, app: &App) -> Option<Self> {
         if state.is_restoring() {
             return Some(Self::ClusterRestore);
+        }
+        let is_drill = state.node_defaults().is_drill;
+        if is_drill && has_outside_effects(app) {
+            return Some(Self::Drill(0));
         }
         let is_resident = app.target_version().is_some_and(|it| it.spec.is_resident());
         // A deploy is how a user replaces orphans that cannot be adopted.
@@ -54,7 +60,8 @@ impl LaunchHold {
             return Some(Self::SharedVolume(wait));
         }
         if !is_resident {
-            return None;
+            // One spare host has to fit the whole cluster.
+            return is_drill.then_some(Self::Drill(1));
         }
         if let Some(volume) = state.active_volumes(app).find(|it| it.holder.is_none() && state.is_unreported(&it.node))
         {
@@ -70,6 +77,7 @@ impl LaunchHold {
     pub(crate) fn allowed(&self, app: &App, launches: u32, missing: u32) -> u32 {
         match self {
             Self::Orphans(n) if !app.current.spec.is_resident() => launches.min(missing.saturating_sub(*n)),
+            Self::Drill(limit) => launches.min(limit.saturating_sub(app.instances.len() as u32)),
             _ => 0,
         }
     }
@@ -80,7 +88,10 @@ impl LaunchHold {
             Self::ClusterRestore | Self::NodeUnreported(_) => Some("cluster restore"),
             Self::Orphans(_) => Some("orphans"),
             Self::SharedVolume(_) => Some("shared volume"),
-            Self::PreviousWriter | Self::NotStarted(_) | Self::NotAwake(_) | Self::Operation(_) => None,
+            Self::Drill(0) => Some("drill"),
+            Self::PreviousWriter | Self::NotStarted(_) | Self::NotAwake(_) | Self::Operation(_) | Self::Drill(_) => {
+                None
+            }
         }
     }
 
@@ -96,11 +107,28 @@ impl LaunchHold {
             }
             Self::Operation(conflict) => format!("waiting for {conflict}"),
             Self::SharedVolume(wait) => wait.to_string(),
+            Self::Drill(0) => "a restore drill runs nothing that could have an effect outside its host".to_owned(),
+            Self::Drill(_) => "a restore drill runs one instance of each app".to_owned(),
             Self::PreviousWriter => "waiting for its previous instance to stop".to_owned(),
             Self::NotStarted(other) => format!("waiting for {other} to start"),
             Self::NotAwake(other) => format!("waiting for {other} to wake"),
         }
     }
+}
+
+/// Returns whether an app is a job, or could bypass the rule that keeps a drill's containers off the network. A release
+/// command must run, or a backup from before its migration would never let the app start.
+fn has_outside_effects(app: &App) -> bool {
+    let is_outside = |volume: &Volume| match volume {
+        Volume::Host(host) => host.host_path.starts_with('/'),
+        Volume::External(_) => true,
+        Volume::Persistent(_) | Volume::Secret(_) | Volume::Shared(_) => false,
+    };
+    (app.is_job() && app.id.release_owner().is_none())
+        || app.target_version().into_iter().chain([&app.current]).any(|version| {
+            let run = &version.spec.run;
+            run.network == Network::Host || run.volumes.iter().any(is_outside)
+        })
 }
 
 /// Returns an app in `startsAfter` that has no running instance and is being deployed together with `app`.
@@ -130,6 +158,7 @@ pub fn describe_missing(volume: &MissingVolume) -> String {
     let node = &volume.node;
     match &volume.cause {
         MissingCause::NodeRemoved => format!("its volume was on node {node}, which was removed"),
+        MissingCause::HostsLost => format!("its volume was on node {node}, and the cluster was rebuilt on new hosts"),
         MissingCause::Redefined => "it was removed and created again, and its data is still retained".to_owned(),
         MissingCause::Renamed { from } => format!("it takes the place of {from}, which has the data"),
         MissingCause::Moved { to } => format!("its volume was given to {to}"),

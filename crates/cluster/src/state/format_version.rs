@@ -230,6 +230,9 @@ const DOMAIN: Capability = Capability(13);
 /// Adds notification channels and their ledgers.
 const NOTIFICATIONS: Capability = Capability(13);
 
+/// Adds the recovery key, with which the cluster's store also holds its state and images.
+const RECOVERY_KEYS: Capability = Capability(13);
+
 /// Apps without a memory limit.
 const UNLIMITED_MEMORY: Capability = Capability(12);
 
@@ -292,6 +295,7 @@ impl Command {
             Self::SetNodeDefaults { change } if change.domain.is_some() || !change.edge_dns.is_empty() => DOMAIN,
             Self::ChangeLedger { .. } => NOTIFICATIONS,
             Self::SetNodeDefaults { change } if !change.notifications.is_empty() => NOTIFICATIONS,
+            Self::SetNodeDefaults { change } if change.recovery.is_some() => RECOVERY_KEYS,
             Self::SetNodeDefaults { .. } => NODE_DEFAULTS,
             Self::Mute { .. } | Self::Unmute { .. } => MUTES,
             Self::Autoscale { .. } => AUTOSCALING,

@@ -2,6 +2,7 @@
 
 mod hosts;
 mod lost_volumes;
+mod rebuilds;
 mod restores;
 mod shared_volumes;
 mod simulation;

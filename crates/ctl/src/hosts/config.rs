@@ -62,22 +62,6 @@ pub(crate) fn covers(facts: &Facts, name: &str) -> bool {
     facts.server_config.as_ref().is_none_or(|text| text.contains(&format!("\"{name}:{API_PORT}\"")))
 }
 
-/// Returns the files in the configuration directory that a server's settings name.
-pub(crate) fn named_files(table: &Table) -> Vec<&str> {
-    let mut files = Vec::new();
-    let mut pending: Vec<&Value> = table.values().collect();
-    while let Some(value) = pending.pop() {
-        match value {
-            Value::String(path) if path.starts_with("/etc/ekiden/") && !path.contains("..") => {
-                files.push(path.as_str());
-            }
-            Value::Table(table) => pending.extend(table.values()),
-            _ => {}
-        }
-    }
-    files
-}
-
 /// Returns an agent's file.
 pub(crate) fn agent(
     name: &str,
@@ -161,7 +145,7 @@ mod tests {
             ca_file = "/etc/ekiden/../shadow"
         };
         assert_eq!(server(&first, PRIVATE, &external).parse::<Table>().unwrap(), expected);
-        assert_eq!(named_files(&first), ["/etc/ekiden/login-secret"]);
+        assert_eq!(store::cluster_backup::named_files(&first), ["/etc/ekiden/login-secret"]);
     }
 
     #[test]

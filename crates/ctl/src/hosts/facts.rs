@@ -60,6 +60,8 @@ pub(crate) struct Facts {
     pub(crate) server_config: Option<String>,
     /// The names of the hosts of the `cluster create` that bootstrapped the cluster here.
     pub(crate) created_from: Option<String>,
+    /// The record of the `cluster restore` that did so instead.
+    pub(crate) restored_from: Option<String>,
     /// The node for which `node replace` has set it up.
     pub(crate) replaces: Option<String>,
     /// Whether snapshots of app data are stored on its own disk.
@@ -128,6 +130,7 @@ impl Facts {
             }
             ("server_config", _) => self.server_config = decode(value),
             ("created_from", _) => self.created_from = Some(text),
+            ("restored_from", _) => self.restored_from = Some(text),
             ("replaces", _) => self.replaces = Some(text),
             ("snapshots", _) => self.has_snapshots = true,
             _ => {}

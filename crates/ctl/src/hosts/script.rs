@@ -13,6 +13,7 @@ pub(crate) const FIREWALL: &str = include_str!("scripts/firewall.sh");
 pub(crate) const METADATA: &str = include_str!("scripts/metadata.sh");
 pub(crate) const NODE: &str = include_str!("scripts/node.sh");
 pub(crate) const PACKAGES: &str = include_str!("scripts/packages.sh");
+pub(crate) const RESTORE: &str = include_str!("scripts/restore.sh");
 pub(crate) const SERVER: &str = include_str!("scripts/server.sh");
 pub(crate) const UNINSTALL: &str = include_str!("scripts/uninstall.sh");
 
@@ -71,7 +72,7 @@ mod tests {
     #[test]
     fn arguments_stay_text() {
         let words = ["", "a b", "'\"", "$(false)", "`false`", "*", "a\n# b\n\n  c", "\\", "}", "~", "ü"];
-        let all = [BINARY, BUILD, FACTS, FIREWALL, METADATA, NODE, PACKAGES, SERVER, UNINSTALL];
+        let all = [BINARY, BUILD, FACTS, FIREWALL, METADATA, NODE, PACKAGES, RESTORE, SERVER, UNINSTALL];
         let output = run(&Script::reading(&all).call("printf '<%s>'", words).text());
         let expected = format!("{OUTPUT_MARKER}\n<{}>", words.join("><"));
         assert_eq!(String::from_utf8(output.stdout).unwrap(), expected);

@@ -215,12 +215,22 @@ pub(crate) async fn add_nodes(session: &mut Session<'_>, plan: &[Assignment<'_>]
     Ok(())
 }
 
+/// Returns whether the leader adds and removes the edges' DNS records.
+pub(crate) async fn manages_dns(session: &Session<'_>) -> bool {
+    cluster_settings(session).await.edge_dns.is_some()
+}
+
+/// The settings only choose the advice, so the defaults stand in for them after a failure.
+async fn cluster_settings(session: &Session<'_>) -> wire::v3::ClusterSettings {
+    session.request(Request::get("/v3/settings")).await.unwrap_or_default().0
+}
+
 /// Prints the DNS records that send traffic to the edges of a plan, and warns of each public port that is closed there.
 pub(crate) async fn print_dns_records(session: &mut Session<'_>, plan: &[Assignment<'_>]) {
     let edges = plan.iter().filter(|it| it.roles.is_edge);
     let addresses: Vec<Ipv4Addr> =
         edges.clone().filter_map(|it| network::public_address(&it.host.facts, it.host.ssh.address)).collect();
-    let settings = crate::commands::admin::settings::fetch(session, false).await.unwrap_or_default().0;
+    let settings = cluster_settings(session).await;
     let (heading, names) = match (settings.edge_dns, settings.domain) {
         (Some(dns), _) => {
             ("the cluster adds these DNS records, and AAAA records only to names that have one:", dns.names)
@@ -386,7 +396,7 @@ impl<'a> Seed<'a> {
             Error::new(Kind::Invalid, format!("{}: invalid server.toml: {}", self.host.ssh.target, err.message()))
         })?;
         let mut files = Vec::new();
-        for path in config::named_files(&table) {
+        for path in store::cluster_backup::named_files(&table) {
             let contents = self.read(path).await?;
             files.extend((!contents.is_empty()).then(|| (path.to_owned(), contents)));
         }

@@ -69,10 +69,17 @@ in your provider's firewall or security group, allow TCP 80 and 443 from anywher
 }
 
 #[tokio::test]
-async fn rejects_an_invalid_domain_before_it_connects() {
+async fn rejects_an_invalid_store_before_it_connects() {
     let hosts = Hosts::new(&[("a", "")]);
-    let seen = hosts.run("", "cluster create root@a --domain https://example.net").await;
-    assert!(seen.contains("without a scheme") && !hosts.dir.path().join("ssh.log").exists(), "{seen}");
+    let seen = hosts.run("", "cluster create root@a --store backups").await;
+    assert!(seen.contains("must be s3://") && !hosts.dir.path().join("ssh.log").exists(), "{seen}");
+}
+
+#[test]
+fn rejects_an_invalid_domain_as_a_usage_error() {
+    let line = ["ekiden", "cluster", "create", "root@a", "--domain", "https://example.net"];
+    let error = ctl::client_cli("ekiden").try_get_matches_from(line).unwrap_err();
+    assert!(error.to_string().contains("without a scheme"), "{error}");
 }
 
 #[tokio::test]

@@ -176,6 +176,8 @@ impl FromStr for InitialServer {
 /// The validated server configuration.
 #[derive(Clone, Debug)]
 pub(crate) struct ServerConfig {
+    /// The file that it was read from.
+    pub(crate) file: Option<PathBuf>,
     pub(crate) listen: SocketAddr,
     pub(crate) rpc_listen: SocketAddr,
     pub(crate) member: scheduler::Config,
@@ -306,6 +308,7 @@ impl ServerArgs {
             certificates: scheduler::CertificateConfig { acme: self.acme.and_then(|it| it.check(wrong)), local: None },
         };
         let config = ServerConfig {
+            file: self.config,
             listen,
             rpc_listen,
             member,

@@ -43,4 +43,6 @@ pub enum MissingCause {
     Unconfirmed,
     /// The cluster was restored from a backup, and the app has used this volume more recently than the one on record.
     Newer,
+    /// The cluster was rebuilt on new hosts.
+    HostsLost,
 }

@@ -1,6 +1,6 @@
 //! Checks the servers, and that their quorum would survive another failure.
 
-use super::{Input, with_reason};
+use super::{Input, count, with_reason};
 use crate::{Action, Findings, Fix, Kind, Problem, Severity, Subject};
 use wire::v3::{Member, MemberState};
 use wire::{build, time};
@@ -49,7 +49,9 @@ pub(super) fn check(input: Input<'_>, found: &mut Findings) {
         }
     }
     quorum(&servers, found);
-    backup_settings(&servers, found);
+    if input.state.node_defaults().recovery.is_none() {
+        backup_settings(&servers, found);
+    }
     let agents = state.nodes().map(|node| (node.id().as_str(), &node.description.versions));
     for (what, fix) in build::differences(&servers, agents, Some(state.format_version())) {
         found.add(Problem::new(Kind::VersionsDiffer, Subject::Cluster, what).fix(Fix::manual(fix)));
@@ -158,16 +160,18 @@ fn backup(Input { state, now, .. }: Input<'_>, server: &Member, status: &MemberS
     Some(problem.fix(Fix::runbook(Kind::ClusterBackupOld)))
 }
 
+/// Judges the backups of a cluster whose store does not hold its state.
 fn backup_settings(servers: &[Member], found: &mut Findings) {
-    match servers.iter().filter_map(|server| server.state.as_ref()?.backup.as_ref()).count() {
-        // A single server is usually a trial setup, and an unreachable server may be the one that takes backups.
-        0 if servers.len() < 2 || servers.iter().any(|server| server.state.is_none()) => {}
-        0 => {
-            let message = "no backups are configured: losing all servers would lose the cluster state";
-            let problem = Problem::new(Kind::ClusterBackupOff, Subject::Cluster, message);
-            found.add(problem.fix(Fix::manual("add a [backup] section to server.toml")));
+    let backups: Vec<_> = servers.iter().filter_map(|server| server.state.as_ref()?.backup.as_ref()).collect();
+    let (kind, message) = match backups.len() {
+        _ if backups.iter().any(|backup| backup.directory.contains("s3://")) => {
+            return found.summarize("backups", format!("enabled on {}", count(backups.len(), "server")));
         }
-        1 => found.summarize("backups", "enabled on 1 server"),
-        _ => found.summarize("backups", "enabled on several servers"),
-    }
+        // A single server is usually a trial setup, and an unreachable server may be the one that takes backups.
+        0 if servers.len() < 2 || servers.iter().any(|server| server.state.is_none()) => return,
+        0 => (Kind::ClusterBackupOff, "no backups are configured: losing all servers would lose the cluster state"),
+        _ => (Kind::ClusterBackupOnHosts, "the cluster's backups and keys are only in directories of its own hosts"),
+    };
+    let fix = Fix::manual("keep them in a bucket with `ekiden cluster settings set --store s3://BUCKET/PREFIX`");
+    found.add(Problem::new(kind, Subject::Cluster, message).fix(fix));
 }

@@ -1,7 +1,7 @@
 //! Checks that nodes can write to their snapshot stores, and still read their earlier ones.
 
 use super::Input;
-use crate::{Action, Findings, Fix, Kind, Problem, Subject};
+use crate::{Action, Findings, Fix, Kind, Problem, Severity, Subject};
 use cluster::State;
 use model::protocol::StoreReport;
 use model::{Node, NodeId};
@@ -43,6 +43,10 @@ fn judge(node: &NodeId, report: &StoreReport, is_shared: bool, found: &mut Findi
         let fix =
             if report.is_override { Fix::manual(format!("{lead} agent.toml")) } else { Fix::run(lead, settings()) };
         found.add(problem(Kind::StoreUnwritable, error).fix(fix).caused_by(Kind::StoreReadOnly, node));
+    }
+    for limitation in &report.limitations {
+        let fix = Fix::manual("use a service that implements this part of S3");
+        found.add(problem(Kind::StoreUnwritable, limitation).severity(Severity::Warning).fix(fix));
     }
     for error in &report.read_errors {
         let fix = Fix::run("its snapshots cannot be restored until you repair the access; see", settings());

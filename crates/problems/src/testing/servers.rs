@@ -9,6 +9,11 @@ pub(super) const RECIPES: &[Recipe] = &[
     (Kind::QuorumAtLimit, stop_third),
     (Kind::TwoServers, |cluster| cluster.observe_servers(2, |_| {})),
     (Kind::ClusterBackupOff, |cluster| cluster.observe_servers(3, |_| {})),
+    (Kind::ClusterBackupOnHosts, |cluster| {
+        let last = Some(wire::time::print(cluster.state.clock(cluster.now)));
+        let backup = BackupState { directory: "/backups".to_owned(), every_seconds: 3600, last, problem: None };
+        change_third(cluster, |status| status.backup = Some(backup));
+    }),
     (Kind::ServerLagging, |cluster| change_third(cluster, |status| status.behind = 20_000)),
     (Kind::ServerClockWrong, |cluster| change_third(cluster, |status| status.clock_ahead_ms = -12_000)),
     (Kind::ServerDiskLow, |cluster| change_third(cluster, |status| status.disk_full = true)),

@@ -5,6 +5,7 @@ use super::lock::strict_result;
 use super::notifications::{self, NotificationsRequest};
 use super::read::Object;
 use super::route_access;
+use crate::v3::RecoveryKey;
 use model::gateway::IpRange;
 use model::protocol::{DeliveredSecret, DeliveredStore};
 use model::{Plaintext, PreviewAuthChange, SNAPSHOT_KEY_CHARACTERS_MIN, StoreLocation};
@@ -19,6 +20,7 @@ pub struct SettingsRequest {
     pub exec: Option<bool>,
     pub store: Option<RequestedStore>,
     pub keys: Vec<Plaintext>,
+    pub recovery_key: Option<RecoveryKey>,
     pub forget_store: Option<String>,
     pub preview_auth: Option<PreviewAuthChange>,
     pub preview_allow: Option<Vec<IpRange>>,
@@ -46,6 +48,7 @@ pub fn cluster_settings(body: &Map<String, Value>) -> Result<SettingsRequest, Pr
             "exec",
             "snapshotStore",
             "snapshotKeys",
+            "recoveryKey",
             "forgetStore",
             "previewAuth",
             "previewAllow",
@@ -62,6 +65,8 @@ pub fn cluster_settings(body: &Map<String, Value>) -> Result<SettingsRequest, Pr
         problems.invalid("/snapshotKeys", format!("{rule}; `openssl rand -hex 32` prints one"));
     }
     let keys = keys.iter().map(|key| Plaintext::new(key.as_bytes())).collect();
+    let recovery_key =
+        object.object(&mut problems, "recoveryKey").and_then(|object| recovery_key(&mut problems, &object));
     let forget_store = line(&mut problems, &object, "forgetStore").map(|url| url.trim_end_matches('/').to_owned());
     let preview_auth = object.object(&mut problems, "previewAuth");
     let preview_auth = preview_auth.and_then(|object| route_access::preview_auth(&mut problems, &object));
@@ -76,6 +81,7 @@ pub fn cluster_settings(body: &Map<String, Value>) -> Result<SettingsRequest, Pr
             exec,
             store,
             keys,
+            recovery_key,
             forget_store,
             preview_auth,
             preview_allow,
@@ -114,6 +120,13 @@ fn store(problems: &mut Problems, object: &Object<'_>) -> Option<RequestedStore>
         location: StoreLocation { url, endpoint, region: line(problems, object, "region"), access_key_id },
         secret_access_key: DeliveredSecret(secret.map(|secret| Plaintext::new(secret.as_bytes()))),
     }))
+}
+
+fn recovery_key(problems: &mut Problems, object: &Object<'_>) -> Option<RecoveryKey> {
+    object.check_known(problems, &["publicKey", "confirmed", "replace"]);
+    let confirmed = object.boolean(problems, "confirmed").unwrap_or_default();
+    let replace = object.boolean(problems, "replace").unwrap_or_default();
+    Some(RecoveryKey { public_key: object.required_text(problems, "publicKey")?.to_owned(), confirmed, replace })
 }
 
 fn line(problems: &mut Problems, object: &Object<'_>, name: &str) -> Option<String> {

@@ -24,6 +24,13 @@ pub struct RecoveryStep {
     /// The last good backup of the data, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<String>,
+    /// The volume that an import must name, if the app has several.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub volume: Option<String>,
+    /// For data that was lost with all hosts, what `ekiden cluster restore` loads: `backup`, `empty` if the app never had
+    /// a backup schedule, `lacking` if it has one but no usable backup, or `unknown` until the stores have been read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<String>,
     /// What to do, as a sentence that contains `command` in backticks.
     pub advice: String,
     /// The command that recovers it. Absent if every choice loses data, or if there is nothing to run.

@@ -21,6 +21,12 @@ pub struct ClusterSettings {
     pub earlier_stores: Vec<SnapshotStore>,
     /// The IDs of the snapshot keys. The first encrypts new snapshots.
     pub snapshot_key_ids: Vec<String>,
+    /// The backups of the cluster's state, keys and images in the store, if it has a recovery key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovery: Option<RecoverySettings>,
+    /// Whether the cluster is a restore drill, which only reads the store.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub drill: bool,
     /// How the visitors of previews and other environments authenticate, if they must.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preview_auth: Option<PreviewAuth>,
@@ -38,6 +44,43 @@ pub struct ClusterSettings {
     pub notifications: NotificationSettings,
     /// What is in effect on each node, if `check` is set.
     pub nodes: Vec<NodeSettings>,
+}
+
+/// The recovery key, and what the current leader has copied to the store.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RecoverySettings {
+    /// The first digits of the SHA-256 hash of the public key.
+    pub key_id: String,
+    /// Whether a user has confirmed a copy of the key.
+    pub key_confirmed: bool,
+    /// The time of the last backup of the state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_backup: Option<String>,
+    /// Why the last attempt failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup_error: Option<String>,
+    /// The number of uploaded images that must still be copied to the store, or back from it.
+    pub pending_images: u32,
+    /// The uploaded images that neither a node nor the store has.
+    pub missing_images: Vec<String>,
+    /// Why an image could not be copied.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub image_error: Option<String>,
+}
+
+/// A recovery key. The cluster never gets its private half.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RecoveryKey {
+    /// The public key from `age-keygen`, such as `age1…`.
+    pub public_key: String,
+    /// Whether the private key is saved outside the cluster and the store.
+    #[serde(default)]
+    pub confirmed: bool,
+    /// Whether it may replace another recovery key. New backups then also get a new snapshot key.
+    #[serde(default)]
+    pub replace: bool,
 }
 
 /// The authentication of previews.
@@ -99,6 +142,9 @@ pub struct NodeSettings {
     pub read_errors: Vec<String>,
     /// The stores that it has used, but that neither its configuration nor the cluster settings name any longer.
     pub unlisted_stores: Vec<String>,
+    /// What its store lacks, although it is writable.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub limitations: Vec<String>,
 }
 
 /// Body of `PATCH /v3/settings`. Absent settings stay as they are.
@@ -114,6 +160,9 @@ pub struct ClusterSettingsChange {
     /// Keys to add, each of at least 32 characters. The first encrypts from now on. No request returns them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub snapshot_keys: Vec<String>,
+    /// Encrypt everything in the store, and also keep the cluster's state, keys and images there, for this key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovery_key: Option<RecoveryKey>,
     /// The URL of an earlier store that nodes must no longer read. Its data is not deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub forget_store: Option<String>,

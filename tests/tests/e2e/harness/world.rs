@@ -245,17 +245,35 @@ impl<const N: usize> World<N> {
             (self.scratch.path("ekiden-keys.tar").display().to_string(), self.scratch.path("member-1"));
         let any = self.scratch.path(&format!("member-{N}")).display().to_string();
         stdout_of("tar", &["-C", &any, "-cf", &keys, "secret-keys", "identity/authority.pem"]);
-        for (n, member) in self.servers.iter_mut().enumerate() {
-            member.process.kill_hard();
-            std::fs::remove_dir_all(self.scratch.path(&format!("member-{}", n + 1))).expect("remove data directory");
-        }
-        std::fs::create_dir(&data_dir).expect("create data directory");
+        self.lose_servers();
         let dir = data_dir.display().to_string();
         let restore = ["server", "restore", &snapshot.display().to_string(), "--data-dir", &dir];
         let refused = run_local(self.clock, &restore).expect_err("restore fails without the keys");
         assert!(refused.contains("nothing was restored") && refused.contains("tar -C"), "{refused}");
         stdout_of("tar", &["-C", &dir, "-xf", &keys]);
         run_local(self.clock, &restore).expect("the cluster is restored");
+        self.start_restored();
+    }
+
+    /// Replaces all servers with one that is rebuilt from an unpacked backup of the cluster's store.
+    pub(crate) fn rebuild(&mut self, archive: &Path) {
+        self.lose_servers();
+        let dir = self.scratch.path("member-1").display().to_string();
+        stdout_of("tar", &["-C", &dir, "-xf", &archive.display().to_string()]);
+        let snapshot = format!("{dir}/cluster.snapshot");
+        run_local(self.clock, &["server", "restore", &snapshot, "--data-dir", &dir, "--hosts-lost"]).expect("rebuild");
+        self.start_restored();
+    }
+
+    fn lose_servers(&mut self) {
+        for (n, member) in self.servers.iter_mut().enumerate() {
+            member.process.kill_hard();
+            std::fs::remove_dir_all(self.scratch.path(&format!("member-{}", n + 1))).expect("remove data directory");
+        }
+        std::fs::create_dir(self.scratch.path("member-1")).expect("create data directory");
+    }
+
+    fn start_restored(&mut self) {
         // The bootstrap server list and the server id are out of date.
         let config = std::fs::read_to_string(&self.servers[0].config).expect("read config");
         let config = config.replace("\nid = 1\n", "\n").split("\n[[members]]").next().unwrap_or_default().to_owned();

@@ -123,6 +123,17 @@ impl World {
         (0..self.hosts.len()).for_each(|n| self.disconnect(n));
     }
 
+    /// Destroys all hosts, and rebuilds the cluster on new ones.
+    pub(super) fn rebuild(&mut self, n_hosts: usize, purpose: cluster::rebuilt::Purpose) {
+        self.hosts.clear();
+        self.restore(self.cluster.state.clone());
+        let (state, skew_ms) = (self.cluster.state.clone(), self.cluster.skew_ms);
+        self.cluster = Cluster::with_new_leader(state.rebuilt(ClusterId(100 + self.n_restores), purpose));
+        self.cluster.skew_ms = skew_ms;
+        (0..n_hosts).for_each(|_| self.add_host());
+        self.settle();
+    }
+
     /// Cuts a host off. Its containers keep running.
     pub(super) fn cut_off(&mut self, n: usize) {
         self.hosts[n].is_reachable = false;

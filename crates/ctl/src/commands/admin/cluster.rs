@@ -1,6 +1,6 @@
 //! `ekiden cluster`.
 
-use super::hosts::{create, upgrade};
+use super::hosts::{create, restore, upgrade};
 use super::{leader, migrate, prometheus, settings, snapshot};
 use crate::client::session::Session;
 use crate::commands::inspect::{doctor, events, runbook};
@@ -11,7 +11,9 @@ use clap::Subcommand;
 #[derive(Clone, Debug, Subcommand)]
 pub enum Cluster {
     /// Form a cluster of new hosts, over SSH
-    Create(create::Create),
+    Create(Box<create::Create>),
+    /// Rebuild a lost cluster from its store, over SSH
+    Restore(Box<restore::Restore>),
     /// Upgrade Ekiden on all hosts, over SSH
     Upgrade(upgrade::Upgrade),
     /// Check cluster health and suggest fixes
@@ -39,6 +41,7 @@ impl Cluster {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         match self {
             Self::Create(it) => it.run(session).await,
+            Self::Restore(it) => Box::pin(it.run(session)).await,
             Self::Upgrade(it) => it.run(session).await,
             Self::Doctor(it) => it.run(session).await,
             Self::Events(it) => it.run(session).await,

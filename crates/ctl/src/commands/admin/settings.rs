@@ -3,20 +3,21 @@
 pub(crate) mod domain;
 mod edge_dns;
 
+use super::recovery_key;
+use super::settings_change::{self, SettingsChange};
+use super::store_access::StoreAccess;
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
 use crate::output::table::{Card, Cell, Table, Tone};
-use crate::platform;
 use clap::{ArgGroup, Args, Subcommand};
 use serde_json::Value;
 use std::fmt::Write as _;
-use std::io::{self, Write as _};
-use std::path::Path;
+use std::io;
 use std::time::Duration;
 use wire::v3::{
     ClusterSettings, ClusterSettingsChange, DeliveryStatus, NodeSettings, NotificationChannelChange,
-    NotificationSettingsChange, PreviewAuth, SnapshotStore,
+    NotificationSettingsChange, PreviewAuth, RecoveryKey, RecoverySettings, SnapshotStore,
 };
 
 pub(super) const PATH: &str = "/v3/settings";
@@ -26,7 +27,7 @@ pub(super) const PATH: &str = "/v3/settings";
 pub enum Settings {
     /// Show the settings, and test the snapshot store on every node
     Show,
-    /// Set the domain, send notifications, enable exec, set the snapshot store, or protect previews
+    /// Set the domain or the store for backups, send notifications, enable exec, or protect previews
     Set(Box<Set>),
 }
 
@@ -34,25 +35,26 @@ pub enum Settings {
 #[derive(Clone, Debug, Default, Args)]
 #[command(after_help = AFTER_HELP, group = ArgGroup::new("change").required(true).multiple(true))]
 #[command(group = ArgGroup::new("which_channel").args(["notify", "channel"]).multiple(true))]
+#[command(group = ArgGroup::new("which_store").args(["store", "snapshot_store"]))]
 pub struct Set {
     /// Allow `ekiden exec`, `port-forward` and `cp`
     #[arg(long, group = "change", value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
     pub(crate) exec: Option<bool>,
-    /// Store snapshots and WAL in s3://bucket/prefix or in a directory that all nodes share; `none` uses each node's disk
+    /// Keep encrypted backups of the apps' data and of the cluster itself in s3://bucket/prefix, or in a directory that
+    /// all hosts share; `none` uses each host's disk
+    #[arg(long, group = "change", value_name = "URL")]
+    pub(crate) store: Option<String>,
+    /// Like --store, but add no recovery key: without one, the store holds only the apps' data
     #[arg(long, group = "change", value_name = "URL")]
     pub(crate) snapshot_store: Option<String>,
-    /// The URL of an S3-compatible service [default: Amazon S3]
-    #[arg(long, requires = "snapshot_store", value_name = "URL")]
-    pub(crate) endpoint: Option<String>,
-    /// The S3 region
-    #[arg(long, requires = "snapshot_store", value_name = "NAME")]
-    pub(crate) region: Option<String>,
-    /// The S3 access key ID [default: each node's environment or IAM role]
-    #[arg(long, requires_all = ["snapshot_store", "secret_access_key_file"], value_name = "ID")]
-    pub(crate) access_key_id: Option<String>,
-    /// Read the S3 secret access key from this file; `-` is stdin
-    #[arg(long, requires = "access_key_id", value_name = "FILE")]
-    pub(crate) secret_access_key_file: Option<String>,
+    #[command(flatten)]
+    pub(crate) access: StoreAccess,
+    /// Confirm your copy of the recovery key in this file, or set the first one; `-` is stdin [default: --store generates one]
+    #[arg(long, group = "change", value_name = "FILE")]
+    pub(crate) recovery_key_file: Option<String>,
+    /// Let that key replace the cluster's recovery key
+    #[arg(long, requires = "recovery_key_file")]
+    pub(crate) replace_recovery_key: bool,
     /// Add the snapshot keys in this file, one per line; the first encrypts from now on [default: generate the first]
     #[arg(long, group = "change", value_name = "FILE")]
     pub(crate) snapshot_key_file: Option<String>,
@@ -97,8 +99,8 @@ pub struct Set {
     /// Link to the web UI at this URL in notifications; `none` uses the domain or the leader's address
     #[arg(long, group = "change", value_name = "URL")]
     pub(crate) ui_url: Option<String>,
-    /// Set the store even if a node cannot write to it
-    #[arg(long, requires = "snapshot_store")]
+    /// Set the store even if a node or the leader cannot write to it
+    #[arg(long, requires = "which_store")]
     pub(crate) force: bool,
 }
 
@@ -111,7 +113,7 @@ Snapshots in earlier stores stay listed and restorable, and earlier keys still d
   ekiden cluster settings set --edge-dns cloudflare --dns-secret-file FILE
   ekiden cluster settings set --exec
   ekiden cluster settings set --preview-auth basic:admin/preview-users
-  ekiden cluster settings set --snapshot-store s3://backups/prod --region eu-central-1 \\
+  ekiden cluster settings set --store s3://backups/prod --region eu-central-1 \\
       --access-key-id ID --secret-access-key-file FILE
 ";
 
@@ -126,33 +128,39 @@ impl Settings {
 
 impl Set {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        let secret = self.secret_access_key_file.as_ref().map(|file| read(session, file)).transpose()?;
-        let mut keys = self.snapshot_key_file.as_ref().map(|file| read(session, file)).transpose()?;
-        let (before, _) = fetch(session, false).await?;
-        let needs_key =
-            before.snapshot_key_ids.is_empty() && self.snapshot_store.as_ref().is_some_and(|url| url != "none");
-        let mut generated = None;
-        if keys.is_none() && needs_key {
-            // The key is saved before the cluster can use it, and a repeated command finds it again.
-            let file = session.contexts().with_file_name(format!("snapshot-key-{}", before.cluster));
-            let name = file.display().to_string();
-            generate_key(&file).map_err(|err| Error::new(Kind::Unexpected, format!("cannot write {name}: {err}")))?;
-            keys = Some(read(session, &name)?);
-            generated = Some(name);
+        let change = self.read(session)?;
+        let for_nodes =
+            ClusterSettingsChange { notifications: None, domain: None, edge_dns: None, ..change.body.clone() };
+        let (after, json) = change.apply(session).await?;
+        if self.domain.is_some() {
+            domain::print_next_steps(session, &after);
         }
-        let store = |url: &String| SnapshotStore {
-            url: url.clone(),
-            endpoint: self.endpoint.clone(),
-            region: self.region.clone(),
-            access_key_id: self.access_key_id.clone(),
-            secret_access_key: secret,
-        };
-        let lines = keys.iter().flat_map(|text| text.lines()).map(str::trim);
-        let change = ClusterSettingsChange {
+        if self.notify.is_some() {
+            session.note("send a test message with `ekiden notification test`");
+        }
+        if for_nodes != ClusterSettingsChange::default() {
+            return show(session).await;
+        }
+        // Notifications, the domain and DNS change nothing on the nodes, so those are not tested.
+        if session.is_json() { session.json(&json) } else { session.card(&card(&after)) }
+    }
+
+    /// Reads the files and the prompts that the flags name.
+    pub(crate) fn read(&self, session: &mut Session<'_>) -> Result<SettingsChange> {
+        let url = self.store.as_ref().or(self.snapshot_store.as_ref());
+        let snapshot_store = url.map(|url| self.access.read(session, url)).transpose()?;
+        let keys = self.snapshot_key_file.as_ref().map(|file| read(session, file)).transpose()?;
+        let key = self.recovery_key_file.as_ref().map(|file| recovery_key::load(session, file)).transpose()?;
+        let body = ClusterSettingsChange {
             exec: self.exec,
             notifications: self.notifications(session)?,
-            snapshot_store: self.snapshot_store.as_ref().map(store),
-            snapshot_keys: lines.filter(|line| !line.is_empty()).map(str::to_owned).collect(),
+            snapshot_store,
+            snapshot_keys: keys.as_deref().map(settings_change::lines).unwrap_or_default(),
+            recovery_key: key.map(|key| RecoveryKey {
+                public_key: key.recipient().to_string(),
+                confirmed: true,
+                replace: self.replace_recovery_key,
+            }),
             forget_store: self.forget_store.clone(),
             domain: self.domain.clone(),
             edge_dns: self.dns.change(session)?,
@@ -166,37 +174,8 @@ impl Set {
                 ranges => Some(ranges.to_vec()),
             },
         };
-        let body = serde_json::to_string(&change).map_err(|err| Error::new(Kind::Unexpected, err.to_string()))?;
-        let request = Request::patch(PATH, body).with_flag("force", self.force);
-        let (after, json) = session.request::<ClusterSettings>(request).await?;
-        session.note("changed the cluster settings");
-        if let Some(file) = generated {
-            // It matters too much for `--quiet`.
-            let line = format!(
-                "generated the snapshot key in {file}\nKeep a copy outside the cluster and the store: if the servers \
-                 are lost, volume snapshots cannot be restored without it.\n"
-            );
-            session.raw_error(line.as_bytes())?;
-        }
-        for channel in &after.notifications.channels {
-            if let Some(secret) = &channel.signing_secret {
-                let line = format!("the signing secret of {}, which is shown only now: {secret}\n", channel.name);
-                session.raw_error(line.as_bytes())?;
-            }
-        }
-        if self.domain.is_some() {
-            domain::print_next_steps(session, &after);
-        }
-        if self.notify.is_some() {
-            session.note("send a test message with `ekiden notification test`");
-        }
-        if (ClusterSettingsChange { notifications: None, domain: None, edge_dns: None, ..change })
-            != ClusterSettingsChange::default()
-        {
-            return show(session).await;
-        }
-        // Notifications, the domain and DNS change nothing on the nodes, so those are not tested.
-        if session.is_json() { session.json(&json) } else { session.card(&card(&after)) }
+        let (needs_recovery_key, recovery_key_file) = (self.store.is_some(), self.recovery_key_file.clone());
+        Ok(SettingsChange { body, needs_recovery_key, recovery_key_file, force: self.force })
     }
 
     fn notifications(&self, session: &mut Session<'_>) -> Result<Option<NotificationSettingsChange>> {
@@ -293,7 +272,8 @@ async fn show(session: &mut Session<'_>) -> Result<()> {
                 "it no longer reads {url}, which may hold its snapshots; set it again, or use `--forget-store {url}`"
             )
         });
-        for error in node.write_error.iter().chain(&node.read_errors).cloned().chain(unlisted).chain(unchecked) {
+        let errors = node.write_error.iter().chain(&node.read_errors).chain(&node.limitations);
+        for error in errors.cloned().chain(unlisted).chain(unchecked) {
             session.note_toned("warning: ", Tone::Busy, &format!("node {}: {error}", node.node));
         }
     }
@@ -309,6 +289,14 @@ fn card(settings: &ClusterSettings) -> Card {
     }
     if !settings.snapshot_key_ids.is_empty() {
         card.field("keys", settings.snapshot_key_ids.join(", "));
+    }
+    if let Some(recovery) = &settings.recovery {
+        let copy = if recovery.key_confirmed { "" } else { " (no copy confirmed)" };
+        card.field("recovery key", format!("{}{copy}", recovery.key_id));
+        card.field(
+            "last backup",
+            if settings.drill { "none in a drill".to_owned() } else { describe_backup(recovery) },
+        );
     }
     if let Some(PreviewAuth { method, secret, users }) = &settings.preview_auth {
         let details: Vec<&str> = secret.iter().chain(users).map(String::as_str).collect();
@@ -334,6 +322,17 @@ fn card(settings: &ClusterSettings) -> Card {
     card
 }
 
+fn describe_backup(recovery: &RecoverySettings) -> String {
+    let mut text = recovery.last_backup.clone().unwrap_or_else(|| "none yet by this leader".to_owned());
+    if recovery.pending_images > 0 {
+        let _ = write!(text, "; copying {}", crate::text::count(recovery.pending_images as usize, "image"));
+    }
+    for error in recovery.backup_error.iter().chain(&recovery.image_error) {
+        let _ = write!(text, "; failed: {error}");
+    }
+    text
+}
+
 fn describe(store: &SnapshotStore) -> String {
     let mut text = store.url.clone();
     for (label, value) in
@@ -350,7 +349,8 @@ fn overrides(node: &NodeSettings, setting: &str) -> bool {
     node.overrides.iter().any(|name| name == setting)
 }
 
-fn read(session: &mut Session<'_>, file: &str) -> Result<String> {
+/// Returns the trimmed text of a file; `-` is stdin.
+pub(super) fn read(session: &mut Session<'_>, file: &str) -> Result<String> {
     let bytes = if file == "-" { session.stdin() } else { std::fs::read(session.path(file)) };
     let text = bytes.and_then(|bytes| String::from_utf8(bytes).map_err(|_| io::Error::other("it is not UTF-8 text")));
     let text = text.map_err(|err| Error::new(Kind::Usage, format!("cannot read {file}: {err}")))?;
@@ -358,21 +358,4 @@ fn read(session: &mut Session<'_>, file: &str) -> Result<String> {
         "" => Err(Error::new(Kind::Usage, format!("{file} is empty"))),
         text => Ok(text.to_owned()),
     }
-}
-
-/// Creates a key file, unless it exists.
-fn generate_key(file: &Path) -> io::Result<()> {
-    if file.try_exists()? {
-        return Ok(());
-    }
-    let mut random = [0; 32];
-    getrandom::fill(&mut random).map_err(|err| io::Error::other(err.to_string()))?;
-    let mut key = String::new();
-    for byte in random {
-        let _ = write!(key, "{byte:02x}");
-    }
-    platform::create_private_directory(file.parent().unwrap_or(file))?;
-    let mut new = platform::open_private(std::fs::OpenOptions::new().write(true).create_new(true), file)?;
-    writeln!(new, "{key}")?;
-    new.sync_all()
 }

@@ -82,6 +82,7 @@ ekiden_facts() {
         echo "server_config=$(base64 -w 0 /etc/ekiden/server.toml)"
     fi
     [ ! -e /etc/ekiden/created-from ] || echo "created_from=$(cat /etc/ekiden/created-from)"
+    [ ! -e /etc/ekiden/restored-from ] || printf 'restored_from=%s\n' "$(cat /etc/ekiden/restored-from)"
     [ ! -e /etc/ekiden/replaces ] || echo "replaces=$(cat /etc/ekiden/replaces)"
     [ -z "$(ls -A /var/lib/ekiden/agent/snapshots 2>/dev/null)" ] || echo "snapshots=yes"
 }

@@ -20,6 +20,7 @@ put_server_file() {
 # init_server NAME HOSTS: bootstraps the cluster. HOSTS tells a repeated `cluster create` from one for other hosts.
 init_server() {
     ! has_joined server || return 0
+    rm -f /etc/ekiden/restored-from
     put 644 root:root /etc/ekiden/created-from "$2"
     quietly ekiden server init --config /etc/ekiden/server.toml --cluster "$1"
 }

@@ -22,9 +22,21 @@ pub(super) fn check_unused(session: &Session<'_>, name: &str, seed: Option<&Fact
         .hint(format!("choose another name with --name; if that cluster is gone, run `ekiden context remove {name}`")))
 }
 
-/// Saves and selects a context with an admin token for the user, and connects the session with it. A token that the
-/// context already has is kept.
-pub(super) async fn log_in(session: &mut Session<'_>, name: &str, urls: &[String], server: &Host) -> Result<()> {
+/// Whether later commands use a new context.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Selection {
+    Switch,
+    Keep,
+}
+
+/// Saves a context with an admin token for the user, and connects the session with it. A token that the context already
+/// has is kept.
+pub(super) async fn log_in(
+    session: &mut Session<'_>,
+    (name, selection): (&str, Selection),
+    urls: &[String],
+    server: &Host,
+) -> Result<()> {
     let printed = server.ssh.run(&Script::reading(&[script::SERVER]).then("ca_fingerprint")).await?;
     let fingerprint = printed.parse().map_err(|why: String| Error::new(Kind::Unexpected, why))?;
     let path = session.contexts();
@@ -35,7 +47,9 @@ pub(super) async fn log_in(session: &mut Session<'_>, name: &str, urls: &[String
     let url = session.explicit_url().unwrap_or_else(|| urls.join(","));
     let context = Context { url, ca: None, ca_fingerprint: Some(fingerprint), token_file };
     contexts.contexts.insert(name.to_owned(), context.clone());
-    contexts.current = Some(name.to_owned());
+    if selection == Selection::Switch {
+        contexts.current = Some(name.to_owned());
+    }
     contexts.write(&path)?;
     if let Some(token) = saved {
         session.connect_to(&context, token.trim())?;
@@ -47,6 +61,16 @@ pub(super) async fn log_in(session: &mut Session<'_>, name: &str, urls: &[String
     let token = server.ssh.run(&Script::changing(&[script::SERVER]).call("admin_token", [owner])).await?;
     store.save(&token)?;
     session.connect_to(&context, &token)
+}
+
+/// Removes a context with its token.
+pub(super) fn remove(session: &Session<'_>, name: &str) -> Result<()> {
+    let path = session.contexts();
+    TokenStore::Context { name: name.to_owned(), contexts: path.clone() }.delete()?;
+    let mut contexts = Contexts::read(&path)?;
+    contexts.contexts.remove(name);
+    contexts.current.take_if(|current| current == name);
+    contexts.write(&path)
 }
 
 /// Returns a name of up to 64 characters. Its token is replaced, so it differs from the cluster's own `admin` and from

@@ -1,18 +1,20 @@
 //! `ekiden cluster create`.
 
-use super::{acme, context};
+use super::context::{self, Selection};
+use super::{acme, first_server};
 use crate::client::session::Session;
 use crate::commands::admin::settings::{Set, domain};
+use crate::commands::admin::settings_change::SettingsChange;
+use crate::commands::admin::store_access::StoreAccess;
 use crate::commands::inspect::doctor::Doctor;
 use crate::error::{Error, Kind, Result};
 use crate::hosts::facts::Facts;
-use crate::hosts::host::{self, Host, on_all};
+use crate::hosts::host::{self, Host};
 use crate::hosts::inventory::Inventory;
-use crate::hosts::plan::{self, Roles};
 use crate::hosts::script::{self, Script};
-use crate::hosts::setup::{self, Assignment, NewHostOptions, Seed, ServerSettings};
+use crate::hosts::setup::{self, NewHostOptions, ServerSettings};
 use crate::hosts::target::Target;
-use crate::hosts::{API_PORT, checks, config};
+use crate::hosts::{checks, config};
 use crate::output::table::Tone;
 use crate::text;
 use base64::Engine as _;
@@ -42,6 +44,17 @@ pub struct Create {
     /// The CA to trust for that directory's HTTPS
     #[arg(long, value_name = "FILE", requires = "acme_directory")]
     acme_ca_file: Option<String>,
+    /// Keep encrypted backups of the apps' data and of the cluster itself in s3://bucket/prefix
+    #[arg(long, value_name = "URL", group = "which_store")]
+    store: Option<String>,
+    #[command(flatten)]
+    access: StoreAccess,
+    /// Use the recovery key in this file, from `age-keygen`; `-` is stdin [default: generate one]
+    #[arg(long, value_name = "FILE", requires = "store")]
+    recovery_key_file: Option<String>,
+    /// Send notifications to a Slack, Discord, ntfy, SMTP or webhook URL; `-` asks for it, and `@FILE` reads it
+    #[arg(long, value_name = "URL")]
+    notify: Option<String>,
     #[command(flatten)]
     options: NewHostOptions,
     /// Check the hosts and show the plan, without changing anything
@@ -52,11 +65,11 @@ pub struct Create {
 const AFTER_HELP: &str = "\
 Every host becomes a node with an edge gateway. With three or more hosts, the first three also run a server; otherwise \
 the first does. The command uses your `ssh` and its configuration. If it fails or you interrupt it, run it again. For \
-hosts that already form a cluster, it saves the context again, and applies `--domain` and `--acme-email`.
+hosts that already form a cluster, it saves the context again, and applies the flags for settings.
 
 Example: ekiden cluster create root@a root@b root@c --domain example.net --acme-email YOUR_ADDRESS";
 
-fn parse_name(text: &str) -> Result<String, String> {
+pub(super) fn parse_name(text: &str) -> Result<String, String> {
     let is_valid = (1..=63).contains(&text.len())
         && text.starts_with(|first: char| first.is_ascii_alphanumeric())
         && text.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
@@ -77,16 +90,15 @@ fn parse_directory(text: &str) -> Result<String, String> {
 impl Create {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let settings = self.server_settings(session)?;
+        let change = self.settings_change(session)?;
         let mut packages = self.options.package.read(session)?;
         let hosts = Host::survey_all(session, &self.targets).await?;
         let facts: Vec<&Facts> = hosts.iter().map(|host| &host.facts).collect();
-        let names = sorted_names(&facts);
-        let first = hosts.iter().find(|host| host.facts.is_server && host.facts.created_from.as_ref() == Some(&names));
+        let first = first_server::of_earlier_run(&hosts);
         if let Some(index) = common_server(&facts).filter(|_| first.is_none()) {
-            return self.reconnect(session, &hosts, &hosts[index], &settings).await;
+            return self.reconnect(session, &hosts, &hosts[index], &settings, change).await;
         }
-        let servers = plan::choose_servers(&facts, plan::wanted_servers(hosts.len()));
-        let roles: Vec<Roles> = servers.into_iter().map(|is_server| Roles { is_server, is_edge: true }).collect();
+        let roles = first_server::roles(&hosts);
         let plan = self.options.assign(session, &hosts, &roles, first, &mut packages).await?;
         context::check_unused(session, &self.name, first.map(|host| &host.facts))?;
         let acme_edits = acme::edits(&hosts, &settings)?;
@@ -95,17 +107,16 @@ impl Create {
             return Ok(());
         }
         session.confirm(&format!("Create the cluster `{}` on {}?", self.name, text::count(hosts.len(), "host")))?;
-        let is_first = |it: &&Assignment<'_>| first.is_some_and(|host| host.facts.name == it.name());
-        let first = plan.iter().find(is_first).unwrap_or(&plan[0]);
+        let first = first_server::choose(&plan, first);
         let formed = async {
             setup::install(session, &plan, None).await?;
-            self.bootstrap(session, &plan, first, &settings, &names).await?;
+            session.note(&format!("starting the first server on {}", first.name()));
+            let script = first.configure_server(Script::changing(&[script::SERVER]), &settings.with_backups());
+            first.host.ssh.run(&script.call("init_server", [&self.name, &first_server::sorted_names(&hosts)])).await?;
+            first_server::start(session, (&self.name, Selection::Switch), &plan, first).await?;
             acme::apply(session, &acme_edits, &settings).await?;
-            let seed = Seed::new(first.host, &first.address);
-            for server in plan.iter().filter(|it| it.roles.is_server && it.name() != first.name()) {
-                setup::add_server(session, server, &seed).await?;
-            }
-            setup::add_nodes(session, &plan, &seed).await
+            first_server::join_others(session, &plan, first).await?;
+            apply(session, change).await
         };
         formed.await.map_err(host::resumable)?;
         let checked = Doctor::default().run(session).await;
@@ -118,7 +129,9 @@ impl Create {
         if self.acme_email.is_none() && first.host.facts.server_config.as_deref().and_then(acme::section).is_none() {
             session.note("for certificates that browsers trust, run this command again with `--acme-email ADDRESS`");
         }
-        session.note("`ekiden cluster settings set` chooses a store for backups of app data, and allows `exec`");
+        if self.store.is_none() {
+            session.note("before you store data, run `ekiden cluster settings set --store s3://BUCKET/PREFIX`");
+        }
         checked
     }
 
@@ -129,6 +142,7 @@ impl Create {
         hosts: &[Host],
         seed: &Host,
         settings: &ServerSettings,
+        change: SettingsChange,
     ) -> Result<()> {
         context::check_unused(session, &self.name, Some(&seed.facts))?;
         let acme_edits = acme::edits(hosts, settings)?;
@@ -140,7 +154,7 @@ impl Create {
         let servers = hosts.iter().filter(|host| host.facts.is_server);
         let urls: Vec<String> =
             servers.map(|host| host.api_url(host.facts.advertised.as_deref().unwrap_or_default())).collect();
-        context::log_in(session, &self.name, &urls, seed).await?;
+        context::log_in(session, (&self.name, Selection::Switch), &urls, seed).await?;
         let n_servers = Inventory::fetch(session).await?.members.len();
         if urls.len() < n_servers {
             session.warn(&format!(
@@ -149,6 +163,7 @@ impl Create {
             ));
         }
         acme::apply(session, &acme_edits, settings).await.map_err(host::resumable)?;
+        apply(session, change).await?;
         self.set_domain(session).await?;
         session.note_toned(
             "✓ ",
@@ -164,7 +179,10 @@ impl Create {
         if self.domain.is_none() {
             return Ok(());
         }
-        Set { domain: self.domain.clone(), ..Set::default() }.run(session).await.map_err(host::resumable)
+        let change = Set { domain: self.domain.clone(), ..Set::default() }.read(session)?;
+        let (settings, _) = change.apply(session).await.map_err(host::resumable)?;
+        domain::print_next_steps(session, &settings);
+        Ok(())
     }
 
     fn server_settings(&self, session: &Session<'_>) -> Result<ServerSettings> {
@@ -188,40 +206,25 @@ impl Create {
         Ok(ServerSettings { table: toml! { acme = acme }, files })
     }
 
-    /// Starts the first server, and connects the session to it.
-    async fn bootstrap(
-        &self,
-        session: &mut Session<'_>,
-        plan: &[Assignment<'_>],
-        first: &Assignment<'_>,
-        settings: &ServerSettings,
-        names: &str,
-    ) -> Result<()> {
-        session.note(&format!("starting the first server on {}", first.name()));
-        let script = first.configure_server(Script::changing(&[script::SERVER]), &settings.with_backups());
-        first.host.ssh.run(&script.call("init_server", [&self.name, names]).then("start_server")).await?;
-        // The quorum may need servers that an earlier run has added.
-        let start = Script::changing(&[script::SERVER]).then("start_server");
-        on_all(plan.iter().filter(|it| it.host.facts.is_server).map(|it| it.host.ssh.run(&start))).await?;
-        let urls: Vec<String> = plan.iter().filter(|it| it.roles.is_server).map(Assignment::url).collect();
-        context::log_in(session, &self.name, &urls, first.host).await?;
-        let pings = session.ping().await?;
-        if let Some((url, Some(why))) = pings.first().filter(|_| pings.iter().all(|(_, error)| error.is_some())) {
-            let address = first.host.ssh.target.command();
-            return Err(Error::new(Kind::Unreachable, format!("the server runs, but {url} is unreachable: {why}"))
-                .detail(format!("behind a jump host, run `{address} -N -L 8080:localhost:{API_PORT}`"))
-                .detail("and add `--url https://localhost:8080` to this command")
-                .hint(format!("allow TCP port {API_PORT} in your provider's firewall")));
-        }
-        Inventory::wait(session, |inventory| inventory.server_problem(&first.address)).await.map(drop)
+    /// Reads and checks the cluster settings, before any host is changed.
+    fn settings_change(&self, session: &mut Session<'_>) -> Result<SettingsChange> {
+        let set = Set {
+            store: self.store.clone(),
+            access: self.access.clone(),
+            recovery_key_file: self.recovery_key_file.clone(),
+            notify: self.notify.clone(),
+            ..Set::default()
+        };
+        let change = set.read(session)?;
+        change.validate().map(|()| change)
     }
 }
 
-/// Identifies a set of hosts, however they were named on the command line.
-fn sorted_names(hosts: &[&Facts]) -> String {
-    let mut names: Vec<&str> = hosts.iter().map(|facts| facts.name.as_str()).collect();
-    names.sort_unstable();
-    names.join(" ")
+async fn apply(session: &mut Session<'_>, change: SettingsChange) -> Result<()> {
+    if change.body == wire::v3::ClusterSettingsChange::default() {
+        return Ok(());
+    }
+    change.apply(session).await.map(drop)
 }
 
 /// Returns a server among the hosts, if all of them are nodes of its cluster.

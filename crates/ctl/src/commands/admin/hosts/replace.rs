@@ -128,6 +128,8 @@ impl Replace {
         }
         if new.roles.is_edge {
             setup::print_dns_records(session, slice::from_ref(new)).await;
+        }
+        if new.roles.is_edge && !setup::manages_dns(session).await {
             session.note(&if old_names.is_empty() {
                 "if the old host had another public address, remove it from your DNS records or load balancer"
                     .to_owned()

@@ -198,7 +198,9 @@ fn describe(session: &mut Session<'_>, inventory: &Inventory, machine: &Machine,
     let mut warn = |line: String| session.note_toned("warning: ", Tone::Busy, &line);
     if machine.is_edge() {
         let address = network::public_address(&host.facts, host.ssh.address).map_or(name.clone(), |it| it.to_string());
-        warn(format!("requests to {address} will fail; remove it from your DNS records or load balancer first"));
+        warn(format!(
+            "requests to {address} will fail; remove it from your DNS records or load balancer first, unless the cluster manages the records"
+        ));
     }
     if host.facts.has_snapshots {
         warn(format!("the snapshots on the disk of {name} can no longer be imported; their files are kept"));

@@ -8,6 +8,7 @@ use crate::commands::apps::volume::notice;
 use crate::commands::change;
 use crate::error::{Kind, Result};
 use crate::hosts::inventory::{Inventory, former_name};
+use crate::hosts::setup;
 use crate::text;
 use clap::Args;
 
@@ -53,7 +54,10 @@ impl Remove {
                  `ekiden node replace {name} USER@HOST` instead"
             ));
         }
-        if machine.is_edge() && machine.node.as_ref().and_then(former_name).is_none() {
+        if machine.is_edge()
+            && machine.node.as_ref().and_then(former_name).is_none()
+            && !setup::manages_dns(session).await
+        {
             session.warn(&format!("{name} is an edge; remove its address from your DNS records or load balancer"));
         }
     }

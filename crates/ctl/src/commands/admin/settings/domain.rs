@@ -18,7 +18,7 @@ pub(super) fn add_fields(card: &mut Card, settings: &ClusterSettings) {
 }
 
 /// Says what remains to be done after the domain was set.
-pub(super) fn print_next_steps(session: &mut Session<'_>, settings: &ClusterSettings) {
+pub(crate) fn print_next_steps(session: &mut Session<'_>, settings: &ClusterSettings) {
     let Some(domain) = settings.domain.as_ref().filter(|domain| !domain.has_certificate) else { return };
     if settings.edge_dns.as_ref().is_none_or(|dns| dns.names != domain.dns_names) {
         session.note(&format!("these DNS names must lead to the edges: {}", domain.dns_names.join(", ")));
