@@ -38,11 +38,11 @@ expect_nodes() {
 
 nodes() { cat "$work/nodes"; }
 
-# Ignores the free disk space, which is that of this machine, the advice on the example's backups, and the notice of
-# the restarts that the steps cause, which lasts for 15 minutes.
+# Ignores the free disk space, which is that of this machine, the advice on the example's backups and on a store, and
+# the notice of the restarts that the steps cause, which lasts for 15 minutes.
 is_healthy() {
     local others='map(select(.status != "well" and .check != "disks" and .check != "data"
-        and .code != "volume-disk-nearly-full" and .code != "app-restarting"))'
+        and .code != "volume-disk-nearly-full" and .code != "app-restarting" and .code != "cluster-backup-on-hosts"))'
     local problems
     problems=$(query "$others" cluster doctor) && [ "$problems" = '[]' ] && return
     ekiden cluster doctor
