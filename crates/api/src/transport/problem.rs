@@ -180,7 +180,9 @@ fn rejection_code(rejected: &Rejected) -> Code {
         Rejected::SecretUsed { .. } | Rejected::InvalidDefaults(model::DefaultsError::SecretUsed(_)) => {
             Code::SecretUsed
         }
-        Rejected::InvalidDefaults(model::DefaultsError::ApiHostTaken { .. }) => Code::RouteTaken,
+        Rejected::InvalidDefaults(model::DefaultsError::ApiHostTaken { .. }) | Rejected::RouteTaken { .. } => {
+            Code::RouteTaken
+        }
         Rejected::InvalidDefaults(
             model::DefaultsError::DomainWithoutTokens
             | model::DefaultsError::NoDnsNames
@@ -221,7 +223,6 @@ fn rejection_code(rejected: &Rejected) -> Code {
         Rejected::OtherEnvironment(_) => Code::OtherEnvironment,
         Rejected::SecretsFileMissing { .. } => Code::SecretsFileMissing,
         Rejected::ForeignService { .. } => Code::ForeignService,
-        Rejected::RouteTaken { .. } => Code::RouteTaken,
         Rejected::ServiceTaken(_) => Code::ServiceTaken,
         Rejected::TooManyDeployments { .. } => Code::TooManyDeployments,
         Rejected::Locked { .. } => Code::Locked,
