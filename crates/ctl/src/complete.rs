@@ -306,6 +306,7 @@ mod tests {
             "node add targets",
             "node replace target",
             "cluster create targets",
+            "cluster restore targets",
             "cluster migrate marathon",
             "exec command",
             "port-forward ports",
