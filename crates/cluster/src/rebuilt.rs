@@ -85,7 +85,7 @@ pub fn data_source(
     (volume.cause == MissingCause::HostsLost).then(|| match backup {
         _ if search.unread(state, app, &volume.node, backup).is_some() => DataSource::Unknown,
         Some(_) => DataSource::Backup,
-        None if expects_backup => DataSource::Lacking,
+        None if expects_backup || search.has_damaged_snapshot(&app.id) => DataSource::Lacking,
         None => DataSource::Empty,
     })
 }

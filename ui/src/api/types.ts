@@ -1892,7 +1892,7 @@ export interface RecoveryStep {
   backup?: string;
   /** The volume that an import must name, if the app has several. */
   volume?: string;
-  /** For data that was lost with all hosts, what `ekiden cluster restore` loads: `backup`, `empty` if the app never had a backup schedule, `lacking` if it has one but no usable backup, or `unknown` until the stores have been read. */
+  /** For data that was lost with all hosts, what `ekiden cluster restore` loads: `backup`, `empty` if the app never had a backup schedule, `lacking` if its backups are absent or damaged, or `unknown` until the stores have been read. */
   source?: string;
   /** What to do, as a sentence that contains `command` in backticks. */
   advice: string;

@@ -2,8 +2,8 @@
 
 use crate::state::State;
 use model::protocol::{DataResponse, DataState};
-use model::{App, DataSnapshot, NodeId};
-use std::collections::BTreeMap;
+use model::{App, AppId, DataSnapshot, NodeId};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The results of asking nodes for their snapshots. The default is a search that asked none.
 #[derive(Clone, Debug, Default)]
@@ -12,6 +12,8 @@ pub struct BackupSearch {
     pub usable: Vec<DataSnapshot>,
     /// The snapshots that a node lacks the key or the program for, with its reason.
     inaccessible: Vec<(NodeId, DataSnapshot, String)>,
+    /// The apps with a snapshot that is incomplete or has failed its verification.
+    damaged: BTreeSet<AppId>,
     /// The nodes that were asked, each with the reason why its listing is incomplete.
     asked: BTreeMap<NodeId, Option<String>>,
 }
@@ -35,17 +37,27 @@ impl BackupSearch {
         let failure = self.asked.entry(node.clone()).or_default();
         for response in responses.unwrap_or_else(|reason| vec![DataResponse::Incomplete { reason }]) {
             match response {
-                DataResponse::Snapshot(snapshot, _) if snapshot.has_failed_verification() => {}
+                DataResponse::Snapshot(snapshot, _) if snapshot.has_failed_verification() => {
+                    self.damaged.insert(snapshot.app);
+                }
                 DataResponse::Snapshot(snapshot, DataState::Kept) => self.usable.push(snapshot),
                 DataResponse::Snapshot(snapshot, DataState::Broken(reason))
                     if snapshot.restic().is_some_and(|stored| stored.is_inaccessible) =>
                 {
                     self.inaccessible.push((node.clone(), snapshot, reason));
                 }
+                DataResponse::Snapshot(snapshot, DataState::Broken(_)) => {
+                    self.damaged.insert(snapshot.app);
+                }
                 DataResponse::Incomplete { reason } if failure.is_none() => *failure = Some(reason),
                 _ => {}
             }
         }
+    }
+
+    /// Returns whether the app has a snapshot that cannot be imported.
+    pub fn has_damaged_snapshot(&self, app: &AppId) -> bool {
+        self.damaged.contains(app)
     }
 
     /// Returns why an app that had its data on `lost` may have a newer backup than `found`, or any if none was found.

@@ -28,7 +28,7 @@ pub struct RecoveryStep {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub volume: Option<String>,
     /// For data that was lost with all hosts, what `ekiden cluster restore` loads: `backup`, `empty` if the app never had
-    /// a backup schedule, `lacking` if it has one but no usable backup, or `unknown` until the stores have been read.
+    /// a backup schedule, `lacking` if its backups are absent or damaged, or `unknown` until the stores have been read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<String>,
     /// What to do, as a sentence that contains `command` in backticks.

@@ -57,6 +57,25 @@ fn only_an_app_that_never_asked_for_backups_starts_empty_and_only_after_a_comple
 }
 
 #[test]
+fn an_app_whose_only_snapshot_is_damaged_does_not_start_empty() {
+    let (mut world, snapshot) = with_rows();
+    world.rebuild(1, Purpose::Production);
+    let mut failed = snapshot.clone();
+    let outcome = VerificationOutcome::Failed("no such role".to_owned());
+    failed.verification = Some(Box::new(Verification {
+        started: snapshot.taken,
+        duration_ms: 1,
+        node: world.hosts[0].name.clone(),
+        outcome,
+    }));
+    for (snapshot, state) in [(snapshot, DataState::Broken("a part is missing".to_owned())), (failed, DataState::Kept)]
+    {
+        let listing = Ok(vec![DataResponse::Snapshot(snapshot, state)]);
+        assert_eq!(source(&world, "/db", &listing), Some(DataSource::Lacking));
+    }
+}
+
+#[test]
 fn a_drill_runs_one_instance_of_each_app_and_nothing_that_reaches_outside() {
     let (mut world, snapshot) = with_rows();
     let (mut job, mut on_host, mut mounting) = (stateless("/job", 1), stateless("/host", 1), stateless("/nfs", 1));
