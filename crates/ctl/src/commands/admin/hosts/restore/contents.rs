@@ -28,6 +28,8 @@ const OBSTACLE_TIMEOUT: Duration = Duration::from_mins(3);
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Report {
+    #[serde(skip)]
+    is_drill: bool,
     data: Vec<Dataset>,
     warnings: Vec<String>,
     failures: Vec<String>,
@@ -52,10 +54,10 @@ struct Wait {
 
 pub(super) async fn restore(session: &mut Session<'_>, is_drill: bool, timeout: Duration) -> Result<Report> {
     let mut wait = Wait { deadline: Instant::now() + timeout, last_note: String::new() };
-    let mut report = Report::default();
+    let mut report = Report { is_drill, ..Report::default() };
     report.restore_images(session, &mut wait).await?;
     report.restore_data(session, &mut wait).await?;
-    report.wait_for_apps(session, is_drill).await?;
+    report.wait_for_apps(session).await?;
     Ok(report)
 }
 
@@ -85,6 +87,11 @@ impl Report {
         Err(self.failures.into_iter().fold(Error::new(Kind::Failed, "not everything was restored"), Error::detail))
     }
 
+    /// Records something that the store could not provide. A restore continues without it, but a drill fails.
+    fn record_store_fault(&mut self, message: String) {
+        if self.is_drill { &mut self.failures } else { &mut self.warnings }.push(message);
+    }
+
     async fn restore_images(&mut self, session: &mut Session<'_>, wait: &mut Wait) -> Result<()> {
         let mut failing_since = None;
         loop {
@@ -94,8 +101,11 @@ impl Report {
             let (missing, pending): (Vec<_>, Vec<_>) =
                 absent.partition(|image| recovery.missing_images.contains(&image.name));
             if pending.is_empty() {
-                let lost = missing.iter().map(|image| format!("the store lacks the image {}", image.name));
-                self.warnings.extend(lost.map(|what| format!("{what}; if an app needs it, deploy that app again")));
+                for name in missing.iter().map(|image| &image.name) {
+                    self.record_store_fault(format!(
+                        "the store lacks the image {name}; if an app needs it, deploy that app again"
+                    ));
+                }
                 return Ok(());
             }
             failing_since = recovery.image_error.as_ref().map(|_| failing_since.unwrap_or_else(Instant::now));
@@ -152,10 +162,15 @@ impl Report {
                     "empty"
                 }
                 ("succeeded", Some(_)) => "restored",
-                ("running", Some(_)) => "deferred",
+                ("running", Some(_)) => {
+                    if self.is_drill {
+                        self.warnings.push(format!("{app} is not running, so the drill did not test its backup"));
+                    }
+                    "deferred"
+                }
                 _ => {
                     let (backup, why) = (snapshot.as_deref().unwrap_or("an empty volume"), error.unwrap_or(status));
-                    self.warnings.push(format!("{app} could not load {backup}: {why}"));
+                    self.record_store_fault(format!("{app} could not load {backup}: {why}"));
                     continue;
                 }
             };
@@ -169,14 +184,14 @@ impl Report {
         self.data.dedup_by(|one, other| one.app == other.app && one.status == "missing" && other.status == "missing");
     }
 
-    async fn wait_for_apps(&mut self, session: &mut Session<'_>, is_drill: bool) -> Result<()> {
+    async fn wait_for_apps(&mut self, session: &mut Session<'_>) -> Result<()> {
         // Apps whose data or image is missing would only use up the time.
         let timeout = if self.failures.is_empty() { APPS_TIMEOUT } else { Duration::ZERO };
         let mut wait = Wait { deadline: Instant::now() + timeout, last_note: String::new() };
         let mut retried = BTreeSet::new();
         let waiting = loop {
             let mut apps = get::<v3::AppSummaryList>(session, "/v3/apps").await?.apps;
-            apps.retain(|app| !is_back(app, is_drill));
+            apps.retain(|app| !is_back(app, self.is_drill));
             // An app may have failed until now for lack of its database or its image.
             for app in apps.iter().filter(|app| app.how.next_retry_at.is_some() && retried.insert(app.id.clone())) {
                 let _ = session.request_empty(Request::delete(format!("/v2/queue{}/delay", app.id))).await;
@@ -187,7 +202,7 @@ impl Report {
             }
         };
         // In a drill, an app may depend on an outside service, or on another node.
-        let list = if is_drill { &mut self.warnings } else { &mut self.failures };
+        let list = if self.is_drill { &mut self.warnings } else { &mut self.failures };
         list.extend(waiting.into_iter().map(|AppSummary { id, how, .. }| {
             let reason = how.reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
             format!("{id} is {}{reason}; see `ekiden explain {id}`", how.status)
@@ -281,6 +296,22 @@ mod tests {
             source: Some(source.to_owned()).filter(|source| !source.is_empty()),
             backup: time.map(|time| format!("{app}@{time}")),
             ..RecoveryStep::default()
+        }
+    }
+
+    #[test]
+    fn a_backup_that_does_not_load_fails_a_drill_even_if_an_earlier_one_loads() {
+        let import = |status: &str, time: &str| v3::Import {
+            app: "/db".to_owned(),
+            snapshot: Some(format!("/db@{time}")),
+            status: status.to_owned(),
+            ..v3::Import::default()
+        };
+        for is_drill in [false, true] {
+            let mut report = Report { is_drill, ..Report::default() };
+            report.record_data([import("failed", "2"), import("succeeded", "1")].into_iter(), &[]);
+            assert_eq!(report.warnings.is_empty(), is_drill);
+            assert_eq!(report.into_result().is_err(), is_drill);
         }
     }
 
