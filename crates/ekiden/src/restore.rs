@@ -40,7 +40,7 @@ pub(crate) fn restore(RestoreArgs { file, dir, without_keys, hosts_lost, drill }
     let lacks = match (&authority, &keys) {
         (None, _) => Some("the CA key is missing".to_owned()),
         (_, None) => Some("the encryption keys for secrets are missing".to_owned()),
-        // A backup in the store has its keys beside it, so there are no newer ones.
+        // A backup in the store includes its keys, so there are no newer ones.
         _ if !closed.is_empty() && !hosts_lost => {
             Some(format!("the encryption keys are too old to decrypt {}", summarize_paths(&closed)))
         }

@@ -1,4 +1,4 @@
-//! The files that a backup in the cluster's store needs beside the state: a server's keys and its configuration.
+//! The files that a backup in the cluster's store needs in addition to the state: a server's keys and its configuration.
 
 use background::store_backups::ServerFiles;
 use std::fs;

@@ -1,6 +1,6 @@
 //! Encrypts objects in the age format, so that `age --decrypt` reads them without Ekiden.
 //!
-//! A store may also hold objects from before it was encrypted. Readers tell them apart by their first line.
+//! A store may also hold objects from before it was encrypted. Readers distinguish them by their first line.
 
 #![allow(deprecated, reason = "most installed versions of the age program support only X25519 keys")]
 

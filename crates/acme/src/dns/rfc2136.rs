@@ -50,7 +50,7 @@ impl Rfc2136 {
         Ok(Self { server, signer })
     }
 
-    /// Returns the addresses with which the server answers for a name.
+    /// Returns the addresses that the server resolves a name to.
     ///
     /// # Errors
     /// Returns a message for the operator.

@@ -32,7 +32,7 @@ impl SettingsChange {
         Err(lines.fold(Error::new(Kind::Invalid, "invalid cluster settings; nothing was changed"), Error::detail))
     }
 
-    /// Returns the new settings. If they send the cluster's state to a new place, it is there by then.
+    /// Returns the new settings. After a change of the store or the recovery key, waits for a backup unless forced.
     pub(crate) async fn apply(mut self, session: &mut Session<'_>) -> Result<(ClusterSettings, Value)> {
         let (before, _) = fetch(session, false).await?;
         let generated = self.add_recovery_key(session, &before)?;
