@@ -166,6 +166,10 @@ pub struct ConsulArgs {
     pub key_file: Option<PathBuf>,
     /// The delay between deregistering an instance and sending its stop signal, in milliseconds. Defaults to 250.
     pub drain_ms: Option<u64>,
+    /// Whether a deploy publishes an app's first port, so that Consul lists it. Only servers use it.
+    pub publish_ports: Option<bool>,
+    /// The file from which the CLI sets up Consul on new hosts. Servers only back it up.
+    pub setup_file: Option<PathBuf>,
 }
 
 /// The validated agent configuration.

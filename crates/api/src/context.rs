@@ -85,8 +85,22 @@ pub struct Config {
     pub first_token: Option<PathBuf>,
     /// OIDC settings, if single sign-on is enabled.
     pub login: Option<OidcConfig>,
+    /// Whether deploys publish ports for Consul.
+    pub consul: ConsulUse,
     /// The results of this server's background tasks.
     pub tasks: TaskResults,
+}
+
+/// How the cluster uses Consul.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ConsulUse {
+    /// The server has no Consul agent.
+    #[default]
+    None,
+    /// Consul lists the apps that publish a port.
+    PublishedPorts,
+    /// A deploy also publishes an app's first port, where that is safe.
+    PublishesPorts,
 }
 
 impl Config {
@@ -116,6 +130,7 @@ impl Default for Config {
             archive: None,
             first_token: None,
             login: None,
+            consul: ConsulUse::None,
             tasks: TaskResults::default(),
         }
     }

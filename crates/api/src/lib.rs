@@ -68,4 +68,4 @@ pub mod testing;
 mod tests;
 
 pub use auth::local_token::LocalTokenError;
-pub use context::{Api, Config};
+pub use context::{Api, Config, ConsulUse};

@@ -78,6 +78,7 @@ pub(crate) async fn run(
         certificates: scheduler::CertificateConfig { acme: config.acme, local: Some(Arc::new(local_ca)) },
         settings: config.settings,
     };
+    let consul = if config.consul.is_some() { api::ConsulUse::PublishesPorts } else { api::ConsulUse::None };
     let mut agent = agent::Args {
         address: Some(node_address(listen)),
         servers: vec![link_address.to_string()],
@@ -137,6 +138,7 @@ pub(crate) async fn run(
         ui: crate::ui::ASSETS,
         archive: Some(data_dir.join("history")),
         first_token,
+        consul,
         cluster: "dev".to_owned(),
         ..api::Config::default()
     };

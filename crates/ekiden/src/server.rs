@@ -100,7 +100,7 @@ pub(crate) async fn run(
     let allowed_hosts = AllowedHosts::new(http_addresses(&config), &config.allowed_hosts);
     let archive = Some(config.member.data_dir.join("history"));
     let server_files = Some(server_files::reader(config.member.data_dir.clone(), config.file));
-    let (cluster, consul) = (config.member.cluster.clone(), config.consul);
+    let (cluster, consul, consul_use) = (config.member.cluster.clone(), config.consul, config.consul_use);
     if let Some(own) = config.member.members.get(&config.member.id) {
         identity.save_address(&own.link).context("cannot store this server's advertised address")?;
     }
@@ -123,6 +123,7 @@ pub(crate) async fn run(
         ui: crate::ui::ASSETS,
         archive,
         login: config.oidc,
+        consul: consul_use,
         first_token,
         is_secure: certificate.is_some(),
         cluster,

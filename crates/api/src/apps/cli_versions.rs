@@ -9,7 +9,7 @@ mod variables;
 
 pub(crate) use promotions::complete_promotion;
 
-use crate::apps::updates::{UpdateKind, UpdateRequest};
+use crate::apps::updates::UpdateRequest;
 use cluster::{AppSpec, FIRST_TEMPLATE, State};
 use std::collections::BTreeSet;
 use wire::parse::{Problems, Warning};
@@ -23,11 +23,10 @@ pub(crate) fn reconcile(
     upgrades: bool,
 ) -> Result<Vec<Warning>, Problems> {
     let mut problems = Problems::default();
-    let is_complete = |request: &UpdateRequest| request.kind == UpdateKind::Replace && !request.specifies_version();
     let of_first_cli = specs
         .iter()
         .zip(requests)
-        .filter(|(spec, request)| is_complete(request) && spec.command_revision() == Some(FIRST_TEMPLATE));
+        .filter(|(spec, request)| request.is_complete() && spec.command_revision() == Some(FIRST_TEMPLATE));
     let of_first_cli: BTreeSet<_> = of_first_cli.map(|(spec, _)| spec.id.clone()).collect();
     let mut warnings = Vec::new();
     for (spec, request) in specs.into_iter().zip(requests) {
@@ -40,7 +39,7 @@ pub(crate) fn reconcile(
                 problems.invalid("/", unknown_key(spec, key));
             }
             warnings.extend(templates::choose(state, spec, upgrades));
-        } else if is_complete(request) {
+        } else if request.is_complete() {
             variables::reconcile(state, spec);
             // That CLI does not label build sources.
             if let Some(stored) = stored.filter(|stored| !of_first_cli.is_empty() && stored.run.image == spec.run.image)

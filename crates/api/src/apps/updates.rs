@@ -104,6 +104,11 @@ impl UpdateRequest {
         Self { id, update, kind, body_path: String::new() }
     }
 
+    /// Returns whether the request has the app's whole definition.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.kind == UpdateKind::Replace && !self.specifies_version()
+    }
+
     pub(crate) fn specifies_version(&self) -> bool {
         self.update.get("version").is_some_and(|it| !it.is_null())
     }

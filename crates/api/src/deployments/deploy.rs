@@ -1,5 +1,6 @@
 //! `POST /v3/deploy`: creates, replaces or patches apps in one idempotent deployment, as a CI pipeline needs.
 
+use super::consul_ports;
 use crate::apps::cli_versions;
 use crate::apps::updates::{UpdateKind, UpdateRequest, check_no_rescaling, resolve_all};
 use crate::context::Api;
@@ -111,8 +112,11 @@ impl ParsedDeploy {
         let requested = cli_versions::complete_promotion(state, &self.options.provenance, &self.apps)?;
         let (defined, warned) = resolve_all(state, &requested)?;
         check_no_rescaling(&defined)?;
-        let apps = defined.into_iter().map(|it| (it.spec, it.expect)).collect();
+        let mut apps: Vec<_> = defined.into_iter().map(|it| (it.spec, it.expect)).collect();
         let mut warnings: Vec<Warning> = self.warnings.iter().cloned().chain(warned).collect();
+        for ((spec, _), _) in apps.iter_mut().zip(&*requested).filter(|(_, asked)| asked.is_complete()) {
+            warnings.extend(consul_ports::publish(api.config.consul, state, spec));
+        }
         let mut command =
             DeployCommand { apps, force: self.force, once: None, options: self.options.clone(), passwords: Vec::new() };
         // Until every server is upgraded, a failing deployment keeps its lock.

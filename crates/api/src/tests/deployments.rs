@@ -3,6 +3,7 @@
 pub(crate) mod archive;
 mod canaries;
 mod cli_versions;
+mod consul_ports;
 pub(crate) mod deploy;
 mod directories;
 pub(crate) mod environments;

@@ -191,6 +191,8 @@ pub(crate) struct ServerConfig {
     pub(crate) backup: Option<Schedule>,
     /// Used to deregister the services of lost nodes.
     pub(crate) consul: Option<consul_agent::Config>,
+    /// Whether deploys publish ports for Consul.
+    pub(crate) consul_use: api::ConsulUse,
     pub(crate) tls: Tls,
     /// Grants unauthenticated clients full access to the API.
     pub(crate) insecure: bool,
@@ -282,11 +284,17 @@ impl ServerArgs {
         let public_url = oidc.as_ref().and_then(|it| it.public_url.as_ref()?.split_once("://"));
         allowed_hosts.extend(public_url.map(|(_, host)| host.to_owned()));
         let backup = self.backup.map(|it| it.check(wrong));
+        let publishes_ports = self.consul.as_ref().and_then(|consul| consul.publish_ports) == Some(true);
         let consul = self.consul.unwrap_or_default().check().unwrap_or_else(|error| {
             let ConfigError::Invalid { key, problem } = error;
             wrong.add(&key, problem);
             None
         });
+        let consul_use = match (&consul, publishes_ports) {
+            (_, true) => api::ConsulUse::PublishesPorts,
+            (Some(_), false) => api::ConsulUse::PublishedPorts,
+            (None, false) => api::ConsulUse::None,
+        };
         let tls = self.tls.check(listen.ip().is_loopback() || insecure, wrong);
         let log = LogConfig::check(self.log.as_deref(), self.log_format, wrong);
         let tick = Duration::from_millis(tick_ms);
@@ -318,6 +326,7 @@ impl ServerArgs {
             oidc,
             backup,
             consul,
+            consul_use,
             tls,
             insecure,
         };
@@ -458,6 +467,8 @@ mod tests {
             .replace("# access_key_id =", "access_key_id =")
             .replace("# secret_access_key_file =", "secret_access_key_file =")
             .replace("# [consul]", "[consul]")
+            .replace("# publish_ports", "publish_ports")
+            .replace("# setup_file", "setup_file")
             .replace("# address", "address")
             .replace("# cert_file", "cert_file")
             .replace("# [oidc]", "[oidc]")
@@ -536,6 +547,8 @@ mod tests {
                     cert_file: Some(_),
                     key_file: Some(_),
                     drain_ms: None,
+                    publish_ports: Some(_),
+                    setup_file: Some(_),
                 }),
             log: Some(_),
             log_format: Some(_),

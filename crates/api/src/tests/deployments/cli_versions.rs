@@ -18,7 +18,7 @@ pub(super) fn by_cli() -> [Vec<Value>; 3] {
     [parse(include_str!("cli_versions/0.3.0.json")), parse(include_str!("cli_versions/0.4.0.json")), expand(FILE)]
 }
 
-fn expand(file: &str) -> Vec<Value> {
+pub(super) fn expand(file: &str) -> Vec<Value> {
     expand_with(file, Templates::default())
 }
 
