@@ -123,7 +123,10 @@ impl SettingsChange {
 
 /// Returns the keys in a file.
 pub(super) fn lines(text: &str) -> Vec<String> {
-    text.lines().map(str::trim).filter(|line| !line.is_empty()).map(str::to_owned).collect()
+    // In other files, a key may start with any character.
+    let has_comments = text.contains("AGE-SECRET-KEY-");
+    let is_key = |line: &&str| !(line.is_empty() || (has_comments && line.starts_with('#')));
+    text.lines().map(str::trim).filter(is_key).map(str::to_owned).collect()
 }
 
 async fn wait_for_backup(session: &mut Session<'_>) -> Result<()> {
@@ -154,4 +157,15 @@ fn random_line() -> Result<String> {
         let _ = write!(line, "{byte:02x}");
     }
     Ok(line + "\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_file_of_age_keys_has_comments() {
+        assert_eq!(lines("# created: today\r\n# public key: age1\r\nAGE-SECRET-KEY-1\r\n"), ["AGE-SECRET-KEY-1"]);
+        assert_eq!(lines("#one\n\n two \n"), ["#one", "two"]);
+    }
 }
