@@ -10,12 +10,14 @@
 //! | `checks`, `warnings`, `network`, `plan`, `replacement`, `config` | The decisions, as pure functions |
 //! | `catalog`, `package`, `download` | Choosing, fetching and sending the package |
 //! | `setup` | Carrying out a plan |
+//! | `consul` | Installing or joining Consul |
 //! | `public_ports` | Trying the edges' ports from this machine |
 //! | `inventory` | The hosts of a running cluster, and their health |
 
 pub(crate) mod catalog;
 pub(crate) mod checks;
 pub(crate) mod config;
+pub(crate) mod consul;
 mod download;
 pub(crate) mod facts;
 pub(crate) mod host;

@@ -17,6 +17,7 @@ renew_host() {
     "$servers" reset "$1"
     on "$1" sh -c 'apt-get update && apt-get install --yes docker.io' >"$work/docker-$1.log" 2>&1
     load_database_images "$1"
+    offer_consul "$1"
 }
 
 # Prints the letter of the host that is not in the cluster.

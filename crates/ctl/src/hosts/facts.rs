@@ -66,6 +66,8 @@ pub(crate) struct Facts {
     pub(crate) replaces: Option<String>,
     /// Whether snapshots of app data are stored on its own disk.
     pub(crate) has_snapshots: bool,
+    /// Whether one of these commands has installed a Consul agent.
+    pub(crate) has_consul: bool,
 }
 
 /// A host's Docker installation.
@@ -133,6 +135,7 @@ impl Facts {
             ("restored_from", _) => self.restored_from = Some(text),
             ("replaces", _) => self.replaces = Some(text),
             ("snapshots", _) => self.has_snapshots = true,
+            ("consul", _) => self.has_consul = true,
             _ => {}
         }
     }

@@ -42,6 +42,11 @@ impl Host {
         format!("https://{}:{API_PORT}", external.as_deref().unwrap_or(address))
     }
 
+    /// Returns a file in Base64, or nothing if there is none.
+    pub(crate) async fn read(&self, path: &str) -> Result<String> {
+        self.ssh.run(&Script::reading(&[script::SERVER]).call("print_file", [path])).await
+    }
+
     async fn describe(connection: Result<Ssh>) -> Result<Self> {
         let ssh = connection?;
         let ports = Roles { is_server: true, is_edge: true }.ports().into_iter().map(|port| port.to_string());

@@ -8,6 +8,7 @@ pub(crate) const OUTPUT_MARKER: &str = "-- ekiden --";
 const COMMON: &str = include_str!("scripts/common.sh");
 pub(crate) const BINARY: &str = include_str!("scripts/binary.sh");
 pub(crate) const BUILD: &str = include_str!("scripts/build.sh");
+pub(crate) const CONSUL: &str = include_str!("scripts/consul.sh");
 pub(crate) const FACTS: &str = include_str!("scripts/facts.sh");
 pub(crate) const FIREWALL: &str = include_str!("scripts/firewall.sh");
 pub(crate) const METADATA: &str = include_str!("scripts/metadata.sh");
@@ -72,7 +73,7 @@ mod tests {
     #[test]
     fn arguments_stay_text() {
         let words = ["", "a b", "'\"", "$(false)", "`false`", "*", "a\n# b\n\n  c", "\\", "}", "~", "ü"];
-        let all = [BINARY, BUILD, FACTS, FIREWALL, METADATA, NODE, PACKAGES, RESTORE, SERVER, UNINSTALL];
+        let all = [BINARY, BUILD, CONSUL, FACTS, FIREWALL, METADATA, NODE, PACKAGES, RESTORE, SERVER, UNINSTALL];
         let output = run(&Script::reading(&all).call("printf '<%s>'", words).text());
         let expected = format!("{OUTPUT_MARKER}\n<{}>", words.join("><"));
         assert_eq!(String::from_utf8(output.stdout).unwrap(), expected);
@@ -127,7 +128,7 @@ mod tests {
     #[test]
     fn narrower_firewall_rules_are_kept() {
         const STAND_INS: &str = r#"firewall_kind() { echo "$kind"; }; quietly() { printf '%s ' "${3%/tcp}"; }
-            ufw() { echo "$listing"; }; nft() { ufw; }; open_in_nftables() { echo "$@"; }"#;
+            ufw() { echo "$listing"; }; nft() { ufw; }; open_in_nftables() { echo "$@" | sed 's|/tcp||g'; }"#;
         for (kind, listing, opened) in [
             ("ufw", "ufw allow 22/tcp", "80 8080"),
             ("ufw", "ufw allow from 192.0.2.1 to any port 8080 proto tcp comment 'to any port 80'", "80"),

@@ -262,12 +262,18 @@ pub(crate) async fn print_dns_records(session: &mut Session<'_>, plan: &[Assignm
 }
 
 impl<'a> Assignment<'a> {
+    /// Describes a host that keeps its roles.
+    pub(crate) fn existing(machine: &Machine, host: &'a Host) -> Self {
+        let roles = Roles { is_server: machine.member.is_some(), is_edge: machine.is_edge() };
+        Self { host, address: machine.address.clone(), roles, attributes: BTreeMap::new(), package: None }
+    }
+
     /// Plans a server on an existing node.
     pub(crate) fn promotion(machine: &Machine, host: &'a Host) -> Result<Self> {
         let roles = Roles { is_server: true, is_edge: machine.is_edge() };
         let problems = checks::problems(&host.facts, roles).into_iter();
         checks::refuse(problems.map(|problem| format!("{}: {problem}", host.ssh.target)).collect())?;
-        Ok(Self { host, address: machine.address.clone(), roles, attributes: BTreeMap::new(), package: None })
+        Ok(Self { roles, ..Self::existing(machine, host) })
     }
 
     pub(crate) fn name(&self) -> &str {
@@ -294,11 +300,11 @@ impl<'a> Assignment<'a> {
         Summary { warnings, ..Summary::new(host, &self.host.facts, &self.address, self.roles, self.package.is_some()) }
     }
 
-    fn location(&self) -> Location<'_> {
+    pub(super) fn location(&self) -> Location<'_> {
         Location { address: &self.address, is_on_interface: self.host.facts.has_address(&self.address) }
     }
 
-    fn open_ports(&self, script: Script) -> Script {
+    pub(super) fn open_ports(&self, script: Script) -> Script {
         script.call("open_ports", self.roles.ports().iter().map(u16::to_string))
     }
 
@@ -379,11 +385,6 @@ impl<'a> Seed<'a> {
         self.host.ssh.run(&Script::reading(&[script::SERVER]).call("join_token", arguments)).await
     }
 
-    /// Returns a file in Base64, or nothing if there is none.
-    pub(crate) async fn read(&self, path: &str) -> Result<String> {
-        self.host.ssh.run(&Script::reading(&[script::SERVER]).call("print_file", [path])).await
-    }
-
     /// Returns the RPC addresses of all servers, assuming that they use this one's port.
     pub(crate) fn rpc_addresses(&self, inventory: &Inventory) -> Vec<String> {
         let port = self.rpc_address.rsplit(':').next().unwrap_or_default();
@@ -391,13 +392,13 @@ impl<'a> Seed<'a> {
     }
 
     async fn settings(&self) -> Result<ServerSettings> {
-        let text = facts::decode(&self.read("/etc/ekiden/server.toml").await?).unwrap_or_default();
+        let text = facts::decode(&self.host.read("/etc/ekiden/server.toml").await?).unwrap_or_default();
         let table: toml::Table = text.parse().map_err(|err: toml::de::Error| {
             Error::new(Kind::Invalid, format!("{}: invalid server.toml: {}", self.host.ssh.target, err.message()))
         })?;
         let mut files = Vec::new();
         for path in store::cluster_backup::named_files(&table) {
-            let contents = self.read(path).await?;
+            let contents = self.host.read(path).await?;
             files.extend((!contents.is_empty()).then(|| (path.to_owned(), contents)));
         }
         Ok(ServerSettings { table, files })

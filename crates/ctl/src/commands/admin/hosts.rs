@@ -3,6 +3,7 @@
 mod acme;
 pub(crate) mod add;
 mod cloud_init;
+mod consul_options;
 mod context;
 pub(crate) mod create;
 mod first_server;

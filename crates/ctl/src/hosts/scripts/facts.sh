@@ -85,6 +85,7 @@ ekiden_facts() {
     [ ! -e /etc/ekiden/restored-from ] || printf 'restored_from=%s\n' "$(cat /etc/ekiden/restored-from)"
     [ ! -e /etc/ekiden/replaces ] || echo "replaces=$(cat /etc/ekiden/replaces)"
     [ -z "$(ls -A /var/lib/ekiden/agent/snapshots 2>/dev/null)" ] || echo "snapshots=yes"
+    [ ! -d /etc/ekiden-consul ] || echo "consul=yes"
 }
 
 # setting ROLE KEY: prints a text value from the top of a configuration file.

@@ -59,17 +59,19 @@ is_restricted() {
         END { exit !seen["some"] || seen["all"] }'
 }
 
-# open_ports PORT...: leaves restricted ports as they are.
+# open_ports PORT...: opens these TCP ports, apart from restricted ones, and those of Consul.
 open_ports() {
     rules=$(port_rules)
     for port; do
         shift
-        is_restricted "$port" "$rules" || set -- "$@" "$port"
+        is_restricted "$port" "$rules" || set -- "$@" "$port/tcp"
     done
+    # shellcheck disable=SC2046 # The file is a list of words.
+    set -- "$@" $(cat /etc/ekiden/consul-ports 2>/dev/null || true)
     case $(firewall_kind) in
     ufw)
         for port; do
-            ufw show added | grep -Eq "^ufw (allow|limit) $port/tcp( |\$)" || quietly ufw allow "$port/tcp" comment ekiden
+            ufw show added | grep -Eq "^ufw (allow|limit) $port( |\$)" || quietly ufw allow "$port" comment ekiden
         done
         ;;
     firewalld) open_in_firewalld "$@" ;;
@@ -79,7 +81,7 @@ open_ports() {
 
 open_in_firewalld() {
     put 644 root:root /etc/firewalld/services/ekiden.xml \
-        "<service><short>Ekiden</short>$([ $# = 0 ] || printf '<port protocol="tcp" port="%s"/>' "$@")</service>"
+        "<service><short>Ekiden</short>$(echo "$*" | sed -E 's|([0-9]+)/([a-z]+)|<port protocol="\2" port="\1"/>|g')</service>"
     quietly firewall-cmd --reload
     for zone in $(firewalld_zones); do
         quietly firewall-cmd --zone "$zone" --add-service ekiden
@@ -93,11 +95,12 @@ firewalld_zones() {
 
 # An accept in one table does not override a drop in another, so the rules go into the host's own chains.
 open_in_nftables() {
-    ports=$(echo "$*" | tr ' ' ,)
-    match="tcp dport { $ports }"
+    tcp=$(printf '%s\n' "$@" | sed -n 's|/tcp||p' | paste -sd ,)
+    udp=$(printf '%s\n' "$@" | sed -n 's|/udp||p' | paste -sd ,)
     rules=$(
         filtering_chains input | while read -r chain; do
-            printf "insert rule $chain %s accept comment \"ekiden\"\n" ${ports:+"$match"} 'ct status dnat'
+            printf "insert rule $chain %s accept comment \"ekiden\"\n" ${tcp:+"tcp dport { $tcp }"} \
+                ${udp:+"udp dport { $udp }"} 'ct status dnat'
         done
         filtering_chains forward | while read -r chain; do
             printf "insert rule $chain %s accept comment \"ekiden\"\n" 'ct status dnat' 'ct state established,related' \

@@ -9,6 +9,7 @@ uninstall() {
     if has ekiden && [ -e /etc/ekiden/gateway.toml ] && has iptables; then
         quietly ekiden gateway teardown --all --config /etc/ekiden/gateway.toml
     fi
+    remove_consul
     close_ports
     # These hold the cluster's keys.
     rm -rf /var/lib/ekiden/server /var/lib/ekiden/gateway /var/lib/ekiden/agent/identity
@@ -22,9 +23,18 @@ uninstall() {
     systemctl reset-failed 'ekiden-*'
 }
 
+# On SIGINT, Consul leaves its datacenter, so that the other servers keep their quorum.
+remove_consul() {
+    [ -e /etc/systemd/system/ekiden-consul.service ] || return 0
+    pid=$(systemctl show --property MainPID --value ekiden-consul)
+    [ "$pid" = 0 ] || ! kill -INT "$pid" || timeout 60 tail --pid="$pid" --follow /dev/null || true
+    quietly systemctl disable --now ekiden-consul
+    rm -rf /etc/ekiden-consul /var/lib/ekiden-consul
+}
+
 close_ports() {
     if has ufw; then
-        for rule in $(ufw show added | sed -n "s|^ufw allow \([0-9]*/tcp\) comment 'ekiden'\$|\1|p"); do
+        for rule in $(ufw show added | sed -n "s|^ufw allow \([0-9]*/[a-z]*\) comment 'ekiden'\$|\1|p"); do
             quietly ufw delete allow "$rule"
         done
     fi

@@ -5,6 +5,7 @@ use crate::client::session::Session;
 use crate::commands::change;
 use crate::error::Result;
 use crate::hosts::checks;
+use crate::hosts::consul::{Consul, Start};
 use crate::hosts::facts::Facts;
 use crate::hosts::host::{self, Host};
 use crate::hosts::inventory::{self, Inventory, Machine, SshOptions};
@@ -79,6 +80,7 @@ impl Add {
         let format_version = inventory::format_version(session).await?;
         let checked = plan.iter().chain(&promotions).map(|assignment| assignment.check_installed(format_version));
         host::on_all(checked).await.map_err(host::unchanged)?;
+        let consul = Consul::for_new_hosts(&server, &plan).await?;
         setup::print_plan(session, &plan, self.dry_run)?;
         for promotion in &promotions {
             session.note(&format!("{} also gets a server, so that the cluster has three", promotion.name()));
@@ -93,12 +95,18 @@ impl Add {
         let seed = Seed::running(&server);
         let added = async {
             setup::install(session, &plan, Some(format_version)).await?;
+            // This comes first, because a repeated run does not see which nodes have become servers.
+            if let Some(consul) = &consul {
+                consul.set_up(session, &promotions, Start::Join(&server)).await?;
+            }
             for server in plan.iter().filter(|it| it.roles.is_server).chain(&promotions) {
                 // A repeated run does not see that an existing node became a server, so the URL is saved first.
                 context::update_servers(session, &[server.url()], &[])?;
                 setup::add_server(session, server, &seed).await?;
             }
-            setup::add_nodes(session, &plan, &seed).await
+            setup::add_nodes(session, &plan, &seed).await?;
+            let Some(consul) = &consul else { return Ok(()) };
+            consul.set_up(session, &plan, Start::Join(&server)).await
         };
         added.await.map_err(host::resumable)?;
         setup::print_dns_records(session, &plan).await;

@@ -3,6 +3,7 @@
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
 use crate::hosts::config::{self, Location};
+use crate::hosts::consul::Consul;
 use crate::hosts::host;
 use crate::hosts::inventory::{Inventory, SshOptions};
 use crate::hosts::package::Package;
@@ -38,13 +39,16 @@ pub(super) async fn print(
     let (seed, ttl) = (Seed::running(first), ttl.unwrap_or(DEFAULT_TTL));
     let token = seed.join_token(&["agent", "--reusable", "--ttl", &format!("{}s", ttl.as_secs())]).await?;
     let id = token.split('.').nth(1).unwrap_or_default();
-    let record = seed.read(&format!("{TOKEN_DIR}/{id}")).await?;
+    let record = first.read(&format!("{TOKEN_DIR}/{id}")).await?;
     let share = Script::changing(&[script::SERVER]).call("put_join_token", [&format!("{TOKEN_DIR}/{id}"), &record]);
     host::on_all(others.iter().map(|server| server.ssh.run(&share))).await?;
     session.data(&user_data(install, &token, &seed.rpc_addresses(inventory)))?;
     let expiry = wire::time::format_seconds(session.now_ms() / 1000 + ttl.as_secs());
     session.note(&format!("keep this secret: until {expiry}, it lets any host that reaches a server join as a node"));
     session.note(&format!("to revoke it, run `ekiden server join-token revoke {id}` on each server"));
+    if Consul::stored_on(first).await?.is_some() {
+        session.warn("these hosts get no Consul agent; run `ekiden node add USER@HOST` for each, to register its apps");
+    }
     Ok(())
 }
 

@@ -1,5 +1,6 @@
 //! `ekiden cluster create`.
 
+use super::consul_options::ConsulOptions;
 use super::context::{self, Selection};
 use super::{acme, first_server};
 use crate::client::session::Session;
@@ -8,11 +9,12 @@ use crate::commands::admin::settings_change::SettingsChange;
 use crate::commands::admin::store_access::StoreAccess;
 use crate::commands::inspect::doctor::Doctor;
 use crate::error::{Error, Kind, Result};
+use crate::hosts::consul::{Consul, Start};
 use crate::hosts::facts::Facts;
 use crate::hosts::host::{self, Host};
 use crate::hosts::inventory::Inventory;
 use crate::hosts::script::{self, Script};
-use crate::hosts::setup::{self, NewHostOptions, ServerSettings};
+use crate::hosts::setup::{self, Assignment, NewHostOptions, ServerSettings};
 use crate::hosts::target::Target;
 use crate::hosts::{checks, config};
 use crate::output::table::Tone;
@@ -56,6 +58,8 @@ pub struct Create {
     #[arg(long, value_name = "URL")]
     notify: Option<String>,
     #[command(flatten)]
+    consul: ConsulOptions,
+    #[command(flatten)]
     options: NewHostOptions,
     /// Check the hosts and show the plan, without changing anything
     #[arg(long)]
@@ -92,17 +96,26 @@ impl Create {
         let settings = self.server_settings(session)?;
         let change = self.settings_change(session)?;
         let mut packages = self.options.package.read(session)?;
+        let requested = self.consul.read(session)?;
         let hosts = Host::survey_all(session, &self.targets).await?;
+        let consul = match requested {
+            Some(requested) => Some(requested.choose(&hosts).await?),
+            None => None,
+        };
         let facts: Vec<&Facts> = hosts.iter().map(|host| &host.facts).collect();
         let first = first_server::of_earlier_run(&hosts);
         if let Some(index) = common_server(&facts).filter(|_| first.is_none()) {
-            return self.reconnect(session, &hosts, &hosts[index], &settings, change).await;
+            return self.reconnect(session, &hosts, &hosts[index], (&settings, consul.as_ref()), change).await;
         }
         let roles = first_server::roles(&hosts);
         let plan = self.options.assign(session, &hosts, &roles, first, &mut packages).await?;
         context::check_unused(session, &self.name, first.map(|host| &host.facts))?;
         let acme_edits = acme::edits(&hosts, &settings)?;
+        consul.iter().try_for_each(|consul| consul.check(&plan))?;
         setup::print_plan(session, &plan, self.dry_run)?;
+        if let Some(consul) = &consul {
+            session.note(consul.describe());
+        }
         if self.dry_run {
             return Ok(());
         }
@@ -116,7 +129,8 @@ impl Create {
             first_server::start(session, (&self.name, Selection::Switch), &plan, first).await?;
             acme::apply(session, &acme_edits, &settings).await?;
             first_server::join_others(session, &plan, first).await?;
-            apply(session, change).await
+            apply(session, change).await?;
+            set_up_consul(session, consul.as_ref(), &plan).await
         };
         formed.await.map_err(host::resumable)?;
         let checked = Doctor::default().run(session).await;
@@ -141,12 +155,15 @@ impl Create {
         session: &mut Session<'_>,
         hosts: &[Host],
         seed: &Host,
-        settings: &ServerSettings,
+        (settings, consul): (&ServerSettings, Option<&Consul>),
         change: SettingsChange,
     ) -> Result<()> {
         context::check_unused(session, &self.name, Some(&seed.facts))?;
         let acme_edits = acme::edits(hosts, settings)?;
-        session.note("these hosts already form a cluster, so nothing is installed");
+        session.note("these hosts already form a cluster, so Ekiden is not installed again");
+        if let Some(consul) = consul {
+            session.note(consul.describe());
+        }
         if self.dry_run {
             return if session.is_json() { session.json(&[(); 0]) } else { Ok(()) };
         }
@@ -155,7 +172,8 @@ impl Create {
         let urls: Vec<String> =
             servers.map(|host| host.api_url(host.facts.advertised.as_deref().unwrap_or_default())).collect();
         context::log_in(session, (&self.name, Selection::Switch), &urls, seed).await?;
-        let n_servers = Inventory::fetch(session).await?.members.len();
+        let inventory = Inventory::fetch(session).await?;
+        let n_servers = inventory.members.len();
         if urls.len() < n_servers {
             session.warn(&format!(
                 "you named {} of {n_servers} servers; run the command again with all of them",
@@ -164,6 +182,11 @@ impl Create {
         }
         acme::apply(session, &acme_edits, settings).await.map_err(host::resumable)?;
         apply(session, change).await?;
+        if let Some(consul) = consul {
+            let plan = running_hosts(session, &inventory, hosts)?;
+            consul.check(&plan)?;
+            set_up_consul(session, Some(consul), &plan).await.map_err(host::resumable)?;
+        }
         self.set_domain(session).await?;
         session.note_toned(
             "✓ ",
@@ -225,6 +248,37 @@ async fn apply(session: &mut Session<'_>, change: SettingsChange) -> Result<()> 
         return Ok(());
     }
     change.apply(session).await.map(drop)
+}
+
+async fn set_up_consul(session: &mut Session<'_>, consul: Option<&Consul>, plan: &[Assignment<'_>]) -> Result<()> {
+    let Some(consul) = consul else { return Ok(()) };
+    consul.set_up(session, plan, Start::Bootstrap).await?;
+    consul.print_usage(session, plan);
+    Ok(())
+}
+
+/// Returns the hosts with their present roles. Consul needs all that run a server.
+fn running_hosts<'a>(
+    session: &mut Session<'_>,
+    inventory: &Inventory,
+    hosts: &'a [Host],
+) -> Result<Vec<Assignment<'a>>> {
+    let mut plan = Vec::new();
+    for machine in inventory.machines() {
+        let name = &machine.name;
+        match hosts.iter().find(|host| machine.matches(&host.facts)) {
+            Some(host) => plan.push(Assignment::existing(&machine, host)),
+            None if machine.member.is_some() => {
+                return Err(Error::new(
+                    Kind::Usage,
+                    format!("Consul was not set up, because {name} is not among the hosts"),
+                )
+                .hint("name all hosts that run a server"));
+            }
+            None => session.warn(&format!("{name} is not among the hosts; name it too, unless it has Consul already")),
+        }
+    }
+    Ok(plan)
 }
 
 /// Returns a server among the hosts, if all of them are nodes of its cluster.

@@ -9,6 +9,7 @@ use crate::commands::apps::{image, volume};
 use crate::commands::change;
 use crate::error::{Error, Kind, Result};
 use crate::hosts::API_PORT;
+use crate::hosts::consul::{Consul, Start};
 use crate::hosts::host::{self, Host};
 use crate::hosts::inventory::{self, Inventory, SshOptions};
 use crate::hosts::replacement::{self, Replacement};
@@ -65,6 +66,7 @@ impl Replace {
         plan[0].attributes.clone_from(&replacement.attributes);
         let format_version = inventory::format_version(session).await?;
         plan[0].check_installed(format_version).await.map_err(host::unchanged)?;
+        let consul = Consul::for_new_hosts(&server, &plan).await?;
         setup::print_plan(session, &plan, self.dry_run)?;
         describe(session, &replacement).await.map_err(host::unchanged)?;
         if self.dry_run {
@@ -75,6 +77,9 @@ impl Replace {
             setup::install(session, &plan, Some(format_version)).await?;
             self.take_over(session, &plan[0], &Seed::running(&server)).await?;
             self.redirect_clients(session, &plan[0], &replacement).await?;
+            if let Some(consul) = &consul {
+                consul.set_up(session, &plan, Start::Join(&server)).await?;
+            }
             self.remove_displaced(session).await
         };
         replaced.await.map_err(host::resumable)?;

@@ -20,7 +20,8 @@ use crate::commands::admin::settings::fetch;
 use crate::commands::admin::settings_change::SettingsChange;
 use crate::commands::admin::store_access::StoreAccess;
 use crate::error::{Error, Kind, Result};
-use crate::hosts::facts::Facts;
+use crate::hosts::consul::{Consul, Start};
+use crate::hosts::facts::{self, Facts};
 use crate::hosts::host::{self, Host};
 use crate::hosts::script::{self, Script};
 use crate::hosts::setup::{self, Assignment, NewHostOptions};
@@ -30,6 +31,7 @@ use crate::text;
 use backup::Found;
 use clap::Args;
 use record::Record;
+use serde_json::json;
 use std::time::Duration;
 use wire::v3::{ClusterSettingsChange, SnapshotStore};
 
@@ -120,11 +122,15 @@ impl Restore {
 
         let formed = self.form_cluster(session, &name, &plan, first, (&record, found.as_ref()), store);
         Box::pin(formed).await.map_err(host::resumable)?;
-        let report = contents::restore(session, self.drill, self.timeout).await.map_err(host::resumable)?;
+        let mut report = contents::restore(session, self.drill, self.timeout).await.map_err(host::resumable)?;
+        if self.drill {
+            keep_store_faults(&mut report, first.host).await.map_err(host::resumable)?;
+        }
         report.print(session)?;
         if self.drill {
             return self.finish_drill(session, &name, first, report.into_result()).await;
         }
+        restore_consul(session, &plan, first.host).await;
         session.note(&format!("the context `{name}` is selected: {}", session.servers()));
         session.warn_if_context_overridden();
         session.warn_if_token_overridden();
@@ -200,6 +206,28 @@ impl Restore {
         result?;
         session.note_toned("✓ ", Tone::Good, "the drill passed");
         Ok(())
+    }
+}
+
+/// Shares a drill's faults between its runs. A later run sees only the earlier backup that replaced a damaged one.
+async fn keep_store_faults(report: &mut contents::Report, host: &Host) -> Result<()> {
+    const FILE: &str = "/etc/ekiden/drill-faults";
+    let earlier = facts::decode(&host.read(FILE).await?).and_then(|text| serde_json::from_str(&text).ok());
+    let all = json!(report.add_store_faults(earlier.unwrap_or_default())).to_string();
+    host.ssh.run(&Script::changing(&[]).call("put", ["600", "root:root", FILE, &all])).await.map(drop)
+}
+
+/// Sets up the Consul that the backup describes. The apps run without it, so a failure is only a warning.
+async fn restore_consul(session: &mut Session<'_>, plan: &[Assignment<'_>], first: &Host) {
+    let restored = async {
+        let Some(consul) = Consul::stored_on(first).await? else { return Ok(()) };
+        consul.check(plan)?;
+        consul.set_up(session, plan, Start::Bootstrap).await
+    };
+    if let Err(error) = restored.await {
+        let cause = [error.message.into_string()].into_iter().chain(error.details).collect::<Vec<_>>().join("; ");
+        session.warn(&format!("no app is registered in Consul: {cause}"));
+        session.note("when that is fixed, run `ekiden cluster create` with these hosts, this `--name` and `--consul`");
     }
 }
 

@@ -7,6 +7,7 @@ use crate::commands::admin::node::drain::Drain;
 use crate::commands::apps::volume::{self, moving};
 use crate::commands::change;
 use crate::error::{Error, Kind, Result};
+use crate::hosts::consul::{Consul, Start};
 use crate::hosts::host::{self, Host};
 use crate::hosts::inventory::{self, Inventory, Machine, SshOptions};
 use crate::hosts::script::{self, Script};
@@ -79,6 +80,10 @@ impl Retire {
             moving::evacuate(session, &self.name, moving::must_leave).await.map_err(|error| error.detail(stays))?;
             check_volumes(&self.volumes(session).await?)?;
             if let Some((server, seed)) = &promotion {
+                // This comes first, because a repeated run does not see which node has become a server.
+                if let Some(consul) = Consul::stored_on(seed.host).await? {
+                    consul.set_up(session, std::slice::from_ref(server), Start::Join(seed.host)).await?;
+                }
                 context::update_servers(session, &[server.url()], &[])?;
                 setup::add_server(session, server, seed).await?;
             }

@@ -30,6 +30,8 @@ const OBSTACLE_TIMEOUT: Duration = Duration::from_mins(3);
 pub(super) struct Report {
     #[serde(skip)]
     is_drill: bool,
+    #[serde(skip)]
+    store_faults: BTreeSet<String>,
     data: Vec<Dataset>,
     warnings: Vec<String>,
     failures: Vec<String>,
@@ -87,9 +89,17 @@ impl Report {
         Err(self.failures.into_iter().fold(Error::new(Kind::Failed, "not everything was restored"), Error::detail))
     }
 
+    /// Adds the faults that an earlier run has found in the store, and returns all of them.
+    pub(super) fn add_store_faults(&mut self, earlier: Vec<String>) -> &BTreeSet<String> {
+        earlier.into_iter().for_each(|fault| self.record_store_fault(fault));
+        &self.store_faults
+    }
+
     /// Records something that the store could not provide. A restore continues without it, but a drill fails.
     fn record_store_fault(&mut self, message: String) {
-        if self.is_drill { &mut self.failures } else { &mut self.warnings }.push(message);
+        if self.store_faults.insert(message.clone()) {
+            if self.is_drill { &mut self.failures } else { &mut self.warnings }.push(message);
+        }
     }
 
     async fn restore_images(&mut self, session: &mut Session<'_>, wait: &mut Wait) -> Result<()> {
@@ -311,7 +321,13 @@ mod tests {
             let mut report = Report { is_drill, ..Report::default() };
             report.record_data([import("failed", "2"), import("succeeded", "1")].into_iter(), &[]);
             assert_eq!(report.warnings.is_empty(), is_drill);
+            let faults = report.add_store_faults(Vec::new()).iter().cloned().collect();
             assert_eq!(report.into_result().is_err(), is_drill);
+
+            let mut repeated = Report { is_drill, ..Report::default() };
+            repeated.record_data([import("succeeded", "1")].into_iter(), &[]);
+            repeated.add_store_faults(faults);
+            assert_eq!(repeated.into_result().is_err(), is_drill);
         }
     }
 
