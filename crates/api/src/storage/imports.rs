@@ -43,6 +43,7 @@ pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Erro
             let sources = source.map_or(own_names, |source| vec![source]);
             let listed = windows.insert(Windows::list_flushed(api, &sources).await?);
             let name = sources.iter().find(|source| listed.has(source)).unwrap_or(&sources[0]);
+            let at = at.map_or_else(|| listed.end_of(name), Ok)?;
             Some(SnapshotName { name: name.clone(), taken: Some(at) })
         }
         ImportRequest::Snapshot(name) => Some(name),

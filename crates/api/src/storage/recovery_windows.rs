@@ -36,6 +36,25 @@ impl Windows {
         self.all().any(|(_, window)| window.is_named(name))
     }
 
+    /// Returns the last time that a name's archive holds. It does not choose between archives, because the newest may
+    /// be that of the empty database which the user wants to replace.
+    pub(super) fn end_of(&self, name: &PathId) -> Result<Timestamp, Error> {
+        let mut windows: Vec<_> = self.all().map(|(_, window)| window).filter(|window| window.is_named(name)).collect();
+        windows.sort_by_key(|window| window.until);
+        let ends: BTreeMap<_, _> = windows.iter().map(|window| (window.source(), window.until)).collect();
+        let why = match (self.failures().next(), windows.last()) {
+            (Some((node, error)), _) => format!("node {node} cannot list the continuous backups: {error}"),
+            (None, None) if self.0.is_empty() => "no agent is connected".to_owned(),
+            (None, None) => model::NoWindow::Unknown.to_string(),
+            (None, Some(last)) if ends.len() == 1 => return Ok(last.until),
+            (None, Some(_)) => {
+                let sources: Vec<_> = ends.iter().map(|(source, until)| format!("{source} (until {until})")).collect();
+                format!("it has several sources; name {} after the app", sources.join(" or "))
+            }
+        };
+        Err(Error::NotImportable(format!("cannot restore {name} to its latest time: {why}; nothing was changed")))
+    }
+
     /// Checks that the app can be restored to a time on each of `nodes`, and pins the archive.
     pub(super) fn validate(
         &self,
@@ -106,8 +125,13 @@ mod tests {
             from: Timestamp(10),
             until: Timestamp(20),
         };
+        let newer = RecoveryWindow { archive: ArchiveId(2), until: Timestamp(30), ..window.clone() };
+        let both = Windows([(NodeId::new("n1"), Ok(vec![window.clone(), newer]))].into());
+        assert_eq!(both.end_of(&window.source()).unwrap(), Timestamp(20));
+        assert!(both.end_of(&PathId::from(&window.app)).unwrap_err().to_string().contains("several sources"));
         let stores = [("n1", Ok(vec![window])), ("n2", Ok(Vec::new())), ("n3", Err("access denied".to_owned()))];
         let windows = Windows(stores.into_iter().map(|(node, listed)| (NodeId::new(node), listed)).collect());
+        assert!(windows.end_of(&PathId::parse("/db").unwrap()).unwrap_err().to_string().contains("access denied"));
         let validate = |at, service: &str, node: &str| {
             let mut spec = cluster::testing::app("/copy", 0);
             spec.policy.settings.backing_service = Setting::parse(service);

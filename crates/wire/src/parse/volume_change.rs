@@ -24,8 +24,8 @@ pub struct RestoreRequest {
 pub enum ImportRequest {
     /// Load this snapshot.
     Snapshot(SnapshotName),
-    /// Restore a continuous backup to a time. The default source is the app itself.
-    Moment { source: Option<PathId>, at: Timestamp },
+    /// Restore a continuous backup to a time, or else to its end. The default source is the app itself.
+    Moment { source: Option<PathId>, at: Option<Timestamp> },
     /// Load the app's initial snapshot.
     Reset,
     /// Load nothing.
@@ -117,7 +117,8 @@ pub fn import(body: &Map<String, Value>) -> Result<(ImportRequest, ImportOptions
     let (reset, empty) = (object.boolean(&mut problems, "reset"), object.boolean(&mut problems, "empty"));
     if let Some(at) = object.text(&mut problems, "at") {
         let source = snapshot.transpose().ok().filter(|name| name.as_ref().is_none_or(|name| name.taken.is_none()));
-        match (Timestamp::parse_with_offset(at), source) {
+        let at = if at == "latest" { Some(None) } else { Timestamp::parse_with_offset(at).map(Some) };
+        match (at, source) {
             _ if reset == Some(true) || empty == Some(true) => problems.invalid("/at", "excludes 'reset' and 'empty'"),
             (Some(at), Some(source)) => {
                 let source = source.map(|source| source.name);

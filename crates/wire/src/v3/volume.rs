@@ -152,7 +152,7 @@ pub struct ImportRequest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub snapshot: Option<String>,
     /// Restore a continuous backup to this time, such as `2026-12-24T13:05:00Z`. `snapshot` then names its source,
-    /// which defaults to the app, or to the original of a preview's app.
+    /// which defaults to the app, or to the original of a preview's app. `latest` is the end of its archive.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<String>,
     /// Load the snapshot that was last imported, or else the one that the app's definition names.

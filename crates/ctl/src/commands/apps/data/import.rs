@@ -30,7 +30,7 @@ pub struct Import {
     /// With --at, the database whose continuous backup to restore [default: the app, or a preview's original]
     #[arg(required_unless_present = "at")]
     snapshot: Option<String>,
-    /// Restore a continuous backup to this time, such as 2026-12-24T13:05:00Z or '2026-12-24 14:05:00+01'
+    /// Restore a continuous backup to this time, such as 2026-12-24T13:05:00Z, '2026-12-24 14:05:00+01' or `latest`
     #[arg(long, value_name = "TIME", value_parser = time)]
     at: Option<String>,
 }
@@ -259,6 +259,9 @@ fn with_app_state(error: Error, import: &v3::Import, is_healthy: bool) -> Error 
 }
 
 fn time(typed: &str) -> Result<String, &'static str> {
+    if typed == "latest" {
+        return Ok(typed.to_owned());
+    }
     // PostgreSQL's log and Git put a space before the offset.
     let joined = typed.replace(" UTC", "Z").replace(" +", "+").replace(" -", "-");
     wire::time::normalize(&joined).ok_or("use a time with its UTC offset, such as 2026-12-24T13:05:00Z")
