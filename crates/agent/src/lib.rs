@@ -34,6 +34,7 @@ mod diagnostics;
 mod dirs;
 mod disk;
 mod docker;
+mod docker_facts;
 mod driver;
 mod exec;
 mod fetch;
@@ -206,7 +207,10 @@ pub async fn run(
     let (description, watched_description) = watch::channel(description);
     let mut tasks = tokio::task::JoinSet::new();
     tasks.spawn(data.clone().watch_store_access(description.clone()));
-    tasks.spawn(programs::describe_forever(description.clone(), driver::describe_docker(docker.clone(), description)));
+    tasks.spawn(programs::describe_forever(
+        description.clone(),
+        docker_facts::describe_docker(docker.clone(), description),
+    ));
     let disks = Disks::new(docker.clone(), config.containerd_root.clone());
     tasks.spawn(disks.clone().watch(config.disk_max_percent, events.clone()));
     tasks.spawn(diagnostics.clone().prune_forever());

@@ -74,7 +74,7 @@ kinds! {
     ClusterBackupOld("cluster-backup-old", Critical, "backups", "EkidenBackupOld");
     /// The cluster state has no backups.
     ClusterBackupOff("cluster-backup-off", Notice, "backups", "cluster-backup-off");
-    /// The cluster's backups and keys are only on its own hosts.
+    /// The cluster's backups or keys are only on its own hosts.
     ClusterBackupOnHosts("cluster-backup-on-hosts", Notice, "backups", "cluster-backup-on-hosts");
     /// Nobody has confirmed a copy of the recovery key.
     RecoveryKeyUnconfirmed("recovery-key-unconfirmed", Warning, "backups", "recovery-key-unconfirmed");
@@ -103,6 +103,8 @@ kinds! {
 
     /// A node has Docker's snap.
     DockerSnap("docker-snap", Critical, "hosts", "docker-snap");
+    /// A node's Docker lacks `live-restore`, or has too large an MTU.
+    DockerSettings("docker-settings", Notice, "hosts", "docker-settings");
     /// A node's snapshot directory is read-only.
     StoreReadOnly("store-read-only", Warning, "hosts", "store-read-only");
 

@@ -28,6 +28,13 @@ impl Docker {
         Ok(template(default, self.inner.api_version.supports(AUTOMATIC_IPV6)))
     }
 
+    /// Returns the MTU of the default bridge, if Docker responds.
+    pub(crate) async fn bridge_mtu(&self) -> Option<u32> {
+        let (key, default) = INHERITED_OPTIONS[0];
+        let options = self.bridge_template().await.ok()?.options.unwrap_or_default();
+        options.get(key).map_or(default, String::as_str).parse().ok()
+    }
+
     /// Ensures that a network exists. Concurrent starts create it only once.
     pub(super) async fn ensure_network(&self, name: &str) -> Result<(), Error> {
         let _turn = self.inner.networks.lock().await;

@@ -107,6 +107,17 @@ fn host(node: &Node, found: &mut Findings) {
         let fix = Fix::manual("replace the snap with the package docker.io or docker-ce");
         found.add(Problem::new(Kind::DockerSnap, id, message).fix(fix));
     }
+    let mtu = node.description.versions.get("docker-mtu-exceeds");
+    let mtu =
+        mtu.map(|mtu| ("has a larger MTU than the network, so connections can stall", format!("`\"mtu\": {mtu}`")));
+    let live_restore = has("docker-live-restore", "off")
+        .then(|| ("stops all containers when it restarts", "`\"live-restore\": true`".to_owned()));
+    let (faults, settings): (Vec<_>, Vec<_>) = live_restore.into_iter().chain(mtu).unzip();
+    if !faults.is_empty() {
+        let problem = Problem::new(Kind::DockerSettings, id, format!("Docker on {id} {}", faults.join(", and ")));
+        let fix = Fix::manual(format!("set {} in /etc/docker/daemon.json", settings.join(" and ")));
+        found.add(problem.fix(fix).fix(Fix::runbook(Kind::DockerSettings)));
+    }
     if has("snapshot-store", "read-only") {
         let message = format!("the snapshot store is read-only on {id}, so snapshots fail there");
         let fix = "add its directory to ReadWritePaths with `systemctl edit ekiden-agent`, and restart the agent";

@@ -1,6 +1,6 @@
 //! Checks the servers, and that their quorum would survive another failure.
 
-use super::{Input, count, with_reason};
+use super::{Input, with_reason};
 use crate::{Action, Findings, Fix, Kind, Problem, Severity, Subject};
 use wire::v3::{Member, MemberState};
 use wire::{build, time};
@@ -164,9 +164,10 @@ fn backup(Input { state, now, .. }: Input<'_>, server: &Member, status: &MemberS
 fn backup_settings(servers: &[Member], found: &mut Findings) {
     let backups: Vec<_> = servers.iter().filter_map(|server| server.state.as_ref()?.backup.as_ref()).collect();
     let (kind, message) = match backups.len() {
-        _ if backups.iter().any(|backup| backup.directory.contains("s3://")) => {
-            return found.summarize("backups", format!("enabled on {}", count(backups.len(), "server")));
-        }
+        _ if backups.iter().any(|backup| backup.directory.contains("s3://")) => (
+            Kind::ClusterBackupOnHosts,
+            "the cluster's backups are in a bucket, but its keys are only on its own hosts",
+        ),
         // A single server is usually a trial setup, and an unreachable server may be the one that takes backups.
         0 if servers.len() < 2 || servers.iter().any(|server| server.state.is_none()) => return,
         0 => (Kind::ClusterBackupOff, "no backups are configured: losing all servers would lose the cluster state"),

@@ -15,6 +15,7 @@ pub(super) const RECIPES: &[Recipe] = &[
     (Kind::NodeDegraded, |cluster| degrade(cluster, [Some("its data directory hangs"), None, None])),
     (Kind::ConsulUnavailable, |cluster| degrade(cluster, [None, Some("connection refused"), None])),
     (Kind::NodeClockWrong, |cluster| degrade(cluster, [None, None, Some("its clock is 9 s ahead")])),
+    (Kind::DockerSettings, |cluster| cluster.register(1, &[("docker-mtu-exceeds", "1460")])),
     (Kind::DockerSnap, |cluster| cluster.register(1, &[("docker-package", "snap")])),
     (Kind::StoreReadOnly, |cluster| cluster.register(1, &[("snapshot-store", "read-only")])),
     (Kind::Orphans, |cluster| {
