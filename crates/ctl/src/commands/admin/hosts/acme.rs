@@ -28,6 +28,11 @@ pub(super) fn check_email(email: &str, directory: Option<&str>) -> Result<()> {
     Ok(())
 }
 
+/// Returns the standard contact address of a domain (RFC 2142), unless Let's Encrypt would reject it.
+pub(super) fn default_email(domain: &str) -> Option<String> {
+    Some(format!("hostmaster@{domain}")).filter(|email| domain.contains('.') && check_email(email, None).is_ok())
+}
+
 /// Returns the `[acme]` section of a `server.toml`.
 pub(super) fn section(config: &str) -> Option<Value> {
     config.parse::<Table>().ok()?.remove("acme")
@@ -107,6 +112,8 @@ mod tests {
             assert!(check_email(email, Some("https://ca.test/dir")).is_ok());
         }
         assert!(check_email("ops@mail.example.com", None).is_ok());
+        assert_eq!(default_email("apps.example.com").unwrap(), "hostmaster@apps.example.com");
+        assert_eq!(["corp.internal", "none"].map(default_email), [None, None]);
     }
 
     #[test]

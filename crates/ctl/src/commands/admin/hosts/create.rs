@@ -34,10 +34,10 @@ pub struct Create {
     /// The name of the cluster and of its context
     #[arg(long, default_value = "ekiden", value_parser = parse_name)]
     name: String,
-    /// Serve the web UI and the API at ekiden.DOMAIN, and previews under preview.DOMAIN; certificates need `--acme-email`
+    /// Serve the web UI and the API at ekiden.DOMAIN, and previews under preview.DOMAIN, with certificates from Let's Encrypt
     #[arg(long, value_name = "DOMAIN", value_parser = domain::parse)]
     domain: Option<String>,
-    /// Get certificates from Let's Encrypt with this contact address, and accept its terms of service
+    /// Get certificates from Let's Encrypt with this contact address, and accept its terms of service [default with --domain: hostmaster@DOMAIN]
     #[arg(long, value_name = "ADDRESS", value_parser = parse_email)]
     acme_email: Option<String>,
     /// The directory of another ACME CA
@@ -93,11 +93,21 @@ fn parse_directory(text: &str) -> Result<String, String> {
 
 impl Create {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        let settings = self.server_settings(session)?;
+        let mut settings = self.server_settings(session, self.acme_email.as_deref())?;
         let change = self.settings_change(session)?;
         let mut packages = self.options.package.read(session)?;
         let requested = self.consul.read(session)?;
         let hosts = Host::survey_all(session, &self.targets).await?;
+        let has_acme = self.acme_email.is_some()
+            || hosts.iter().any(|host| host.facts.server_config.as_deref().and_then(acme::section).is_some());
+        let default_email = self.domain.as_deref().filter(|_| !has_acme).and_then(acme::default_email);
+        if let Some(email) = &default_email {
+            session.note(&format!(
+                "certificates will come from Let's Encrypt, whose terms of service you accept by continuing; the \
+                 contact address is {email}, unless you pass `--acme-email`"
+            ));
+            settings = self.server_settings(session, Some(email))?;
+        }
         let consul = match requested {
             Some(requested) => Some(requested.choose(&hosts).await?),
             None => None,
@@ -107,7 +117,7 @@ impl Create {
         if let Some(index) = common_server(&facts).filter(|_| first.is_none()) {
             return self.reconnect(session, &hosts, &hosts[index], (&settings, consul.as_ref()), change).await;
         }
-        let roles = first_server::roles(&hosts);
+        let (roles, is_new) = (first_server::roles(&hosts), first.is_none());
         let plan = self.options.assign(session, &hosts, &roles, first, &mut packages).await?;
         context::check_unused(session, &self.name, first.map(|host| &host.facts))?;
         let acme_edits = acme::edits(&hosts, &settings)?;
@@ -140,10 +150,10 @@ impl Create {
         session.warn_if_context_overridden();
         session.warn_if_token_overridden();
         setup::print_dns_records(session, &plan).await;
-        if self.acme_email.is_none() && first.host.facts.server_config.as_deref().and_then(acme::section).is_none() {
+        if !has_acme && default_email.is_none() {
             session.note("for certificates that browsers trust, run this command again with `--acme-email ADDRESS`");
         }
-        if self.store.is_none() {
+        if self.store.is_none() && is_new {
             session.note("before you store data, run `ekiden cluster settings set --store s3://BUCKET/PREFIX`");
         }
         checked
@@ -208,8 +218,8 @@ impl Create {
         Ok(())
     }
 
-    fn server_settings(&self, session: &Session<'_>) -> Result<ServerSettings> {
-        let Some(email) = self.acme_email.as_deref() else { return Ok(ServerSettings::default()) };
+    fn server_settings(&self, session: &Session<'_>, email: Option<&str>) -> Result<ServerSettings> {
+        let Some(email) = email else { return Ok(ServerSettings::default()) };
         acme::check_email(email, self.acme_directory.as_deref())?;
         let mut acme = toml! {
             email = email
