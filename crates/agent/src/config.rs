@@ -409,7 +409,7 @@ pub struct DiagnosticsConfig {
 
 impl DiagnosticsArgs {
     fn check(&self) -> Result<DiagnosticsConfig, ConfigError> {
-        let (hours, mib) = (self.retention_hours.unwrap_or(24), self.app_mib.unwrap_or(64));
+        let (hours, mib) = (self.retention_hours.unwrap_or(168), self.app_mib.unwrap_or(64));
         for (key, value, range) in
             [("diagnostics.retention_hours", hours, DIAGNOSTICS_HOURS), ("diagnostics.app_mib", mib, DIAGNOSTICS_MIB)]
         {

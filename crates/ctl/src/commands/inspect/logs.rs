@@ -67,7 +67,7 @@ pub struct Logs {
 }
 
 const AFTER_HELP: &str = "\
-A node keeps an instance's logs for a day after it exits, or as configured in the agent's [diagnostics] section. A \
+A node keeps an instance's logs for a week after it exits, or as configured in the agent's [diagnostics] section. A \
 broken stream reconnects and resumes after the last line. `-o json` prints each line as one line of JSON.";
 
 impl Logs {
