@@ -116,7 +116,7 @@ fn missing_setting_fix(line: &str, is_set: impl Fn(&str) -> bool) -> Option<Stri
 
 fn image_fix(failure: &Failure, is_rejected: bool) -> String {
     match is_rejected {
-        _ if failure.text.contains("built without a registry") => "run `ekiden deploy` to build it again",
+        _ if failure.text.contains(model::LOCAL_REGISTRY) => "run `ekiden deploy` or `ekiden apply` to build it again",
         true => "correct the name or tag in `image`, or push the image; a private one needs the secret `docker-config`",
         false => "correct the registry's name in `image`, or make the registry reachable from the nodes",
     }

@@ -41,8 +41,8 @@ pub(super) fn old_restic(found: &str) -> Option<String> {
     let (major, minor) = RESTIC_MIN;
     (!found.is_empty() && version(found) < RESTIC_MIN).then(|| {
         format!(
-            "restic {found} is too old, so its volume snapshots are full and unencrypted, and it cannot restore \
-             incremental ones; install restic {major}.{minor} or later as /usr/local/bin/restic"
+            "restic {found} is too old, so its volume snapshots are full, and unencrypted without `--store`, and it \
+             cannot restore incremental ones; install restic {major}.{minor} or later as /usr/local/bin/restic"
         )
     })
 }

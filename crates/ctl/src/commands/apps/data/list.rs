@@ -80,7 +80,10 @@ impl List {
 /// Explains why a snapshot of volumes is not incremental.
 pub(super) fn note_if_archive(session: &mut Session<'_>, snapshot: &DataSnapshot) {
     if let Some(reason) = &snapshot.archive_reason {
-        session.note(&format!("{} is a full, unencrypted archive, because {reason}", snapshot.id));
+        session.note(&format!(
+            "{} is a full archive, encrypted only if the cluster has a recovery key, because {reason}",
+            snapshot.id
+        ));
     }
 }
 
