@@ -74,7 +74,7 @@ fn directories(about: &DaemonInfo, configured: Option<&Path>, containerd_config:
 }
 
 /// The usage of a directory's file system as `df` computes it, excluding the blocks reserved for root.
-fn used_percent(dir: &Path) -> Option<u8> {
+pub(crate) fn used_percent(dir: &Path) -> Option<u8> {
     let disk = rustix::fs::statvfs(dir).ok()?;
     let used = disk.f_blocks.saturating_sub(disk.f_bfree);
     let percent = used.saturating_mul(100).checked_div(used.saturating_add(disk.f_bavail))?;

@@ -5,6 +5,7 @@ mod api_version;
 mod attach;
 mod auth;
 mod bind_mounts;
+mod build;
 mod check_output;
 mod convert;
 mod credential_helper;
@@ -51,6 +52,7 @@ pub use spec::{
 pub use volumes::VolumeError;
 
 pub(crate) use bind_mounts::StagingDir;
+pub(crate) use build::{Build, BuildError, BuildJob};
 pub(crate) use check_output::redactor_for;
 pub(crate) use error::Error;
 pub(crate) use freeze::{PAUSE_MAX, ResumedEarly};
@@ -137,6 +139,7 @@ struct Inner {
     /// Held while filling new volumes from an image.
     seeding: tokio::sync::Mutex<()>,
     zones: zones::Zones,
+    waiting_builds: build::WaitingJobs,
     /// The temporary instances of verifications that listings have found.
     verifications: std::sync::Mutex<BTreeSet<InstanceId>>,
 }
@@ -253,6 +256,7 @@ impl Docker {
                 networks,
                 seeding: tokio::sync::Mutex::new(()),
                 zones,
+                waiting_builds: build::WaitingJobs::default(),
                 verifications: std::sync::Mutex::default(),
             }),
         }
@@ -389,6 +393,7 @@ impl Docker {
             }
         }
         self.raise_open_files(&mut pieces).await;
+        self.inner.waiting_builds.add(assignment, &place);
         // Held until the containers have started or failed.
         let _bound = match self.bind(&pieces).await {
             Ok(bound) => bound,
@@ -398,7 +403,7 @@ impl Docker {
         let mut pull: BTreeSet<String> = pieces.iter().filter(|it| it.force_pull).map(image_of).collect();
         let mut pulled = BTreeSet::new();
         for image in pieces.iter().map(image_of) {
-            if let Err(error) = self.reject_id_of_upload(&image).await {
+            if let Err(error) = self.reject_private_image(&image).await {
                 return self.handle_failed_start(instance, error, &image).await;
             }
         }
@@ -507,9 +512,6 @@ impl Docker {
     }
 
     async fn pull(&self, image: &str, login: Option<&Plaintext>, listener: &StartListener) -> Result<(), Error> {
-        if image == pause::IMAGE {
-            return self.make_pause_image().await;
-        }
         (listener.progress)(format!("pulling image {image}"));
         self.pull_image(image, login).await
     }
@@ -517,6 +519,10 @@ impl Docker {
     /// Sets the store from which uploaded images are loaded.
     pub(crate) fn use_uploads(&self, uploads: crate::uploads::Uploads) {
         self.inner.images.uploads.get_or_init(|| uploads);
+    }
+
+    pub(crate) fn uploads(&self) -> Option<&crate::uploads::Uploads> {
+        self.inner.images.uploads.get()
     }
 
     /// Returns the name of this node.
@@ -543,6 +549,9 @@ impl Docker {
     }
 
     async fn pull_image(&self, image: &str, login: Option<&Plaintext>) -> Result<(), Error> {
+        if [pause::IMAGE, model::BUILDER_IMAGE].contains(&image) {
+            return self.generate_image(image).await;
+        }
         let client = self.client()?.clone();
         let begun = Instant::now();
         let result = self.inner.images.pull(client, image, login).await;

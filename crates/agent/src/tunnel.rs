@@ -3,6 +3,7 @@
 //! Docker's archive API is not used, because it mounts a container's volumes again: it would see neither tmpfs mounts
 //! nor the host volumes and secrets whose staging mounts are gone.
 
+mod build;
 mod channels;
 mod download;
 mod error;
@@ -75,6 +76,9 @@ async fn run(
             let _turn =
                 limits.connections.try_acquire().map_err(|_| Error::TooManyConnections { max: CONNECTIONS_MAX })?;
             docker.attach_stdin(query.instance, is_terminal, input, &output).await.map_err(Error::Stdin)
+        }
+        TunnelTarget::Build { app, images } => {
+            build::serve(docker, query.instance, (&app, &images), input, &output).await
         }
         TunnelTarget::Download { path } => {
             let send = move |root: &Root| {

@@ -8,11 +8,13 @@
 //! | `files` | The blobs and image descriptions on disk |
 //! | `serve` | Requests from the leader |
 //! | `fetch` | Getting blobs from other nodes, through the leader |
+//! | `import` | Images that this node has built |
 //! | `archive` | The archive that Docker loads |
 
 mod archive;
 mod fetch;
 mod files;
+mod import;
 mod serve;
 #[cfg(test)]
 mod tests;

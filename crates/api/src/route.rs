@@ -135,6 +135,7 @@ pub enum Endpoint {
     InstanceExplain,
     InstanceDownload,
     InstanceAttach,
+    InstanceBuild,
     InstancePortForward,
     InstanceUpload,
     Leader,
@@ -260,6 +261,7 @@ impl Endpoint {
             Self::ImageUpload
                 | Self::InstanceExec
                 | Self::InstanceAttach
+                | Self::InstanceBuild
                 | Self::InstanceDownload
                 | Self::InstancePortForward
                 | Self::InstanceUpload

@@ -3,6 +3,7 @@
 pub(crate) mod access;
 mod awaited_ports;
 mod before_operations;
+mod builds;
 pub mod canaries;
 pub(crate) mod canary_counts;
 pub mod capacity;

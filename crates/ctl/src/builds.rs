@@ -4,13 +4,21 @@
 //! |---|---|
 //! | `plan` | decides what to build and how to name it |
 //! | `docker` | runs the Docker CLI |
-//! | `saved` | reads the output of `docker save` |
+//! | `placement` | decides where a build runs |
+//! | `on_node` | runs a build on a node |
+//! | `source` | reads a build's files, arguments and secrets |
+//! | `transcript` | prints a build's output |
 //! | `upload` | sends an image to the cluster |
 
 mod docker;
+mod on_node;
+mod placement;
 mod plan;
-mod saved;
+mod source;
+mod transcript;
 mod upload;
+
+pub(crate) use placement::{BuildOn, Placement};
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -20,6 +28,7 @@ use crate::output::table::Tone;
 use appfile::{App, Build, BuildSecret, Diagnostic, Recipe};
 use clap::Args;
 use docker::Docker;
+use on_node::NodeBuild;
 use plan::{Job, RemoteImage, Target};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -39,6 +48,8 @@ pub(crate) struct BuildOptions {
     /// Build without pushing or uploading; the cluster must use this machine's Docker daemon, as `ekiden dev` does
     #[arg(long, conflicts_with = "no_build")]
     pub(crate) no_push: bool,
+    #[command(flatten)]
+    pub(crate) placement: Placement,
 }
 
 /// Which names a build is pushed under.
@@ -58,6 +69,9 @@ pub(crate) struct Builds {
     jobs: Vec<Job>,
     /// Whether `--no-push` is set.
     is_local: bool,
+    placement: Placement,
+    /// The group for the jobs of builds on a node, if it is not that of their apps.
+    job_group: Option<String>,
 }
 
 impl Builds {
@@ -76,13 +90,13 @@ impl Builds {
                 jobs.push(Job { recipe, context, targets: vec![target] });
             }
         }
-        Ok(Self { jobs: plan::merge(jobs)?, is_local: false })
+        Ok(Self { jobs: plan::merge(jobs)?, ..Self::default() })
     }
 
-    /// Applies `--no-push`.
+    /// Applies the command's options.
     #[must_use]
     pub(crate) fn with_options(mut self, options: &BuildOptions) -> Self {
-        self.is_local = options.no_push;
+        (self.is_local, self.placement) = (options.no_push, options.placement);
         if self.is_local {
             self.jobs.iter_mut().flat_map(|it| &mut it.targets).for_each(|it| it.remote = None);
         }
@@ -96,6 +110,12 @@ impl Builds {
             target.owner = owner(&target.app);
         }
         self
+    }
+
+    /// Runs the jobs of builds on a node in this group.
+    #[must_use]
+    pub(crate) fn with_jobs_in(self, group: &str) -> Self {
+        Self { job_group: Some(group.to_owned()), ..self }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -141,9 +161,7 @@ impl Builds {
     /// Checks that the nodes will be able to get the images, then builds them for the nodes' platforms.
     pub(crate) async fn run_for_cluster(&self, session: &mut Session<'_>, push: Push) -> Result<Images> {
         let nodes = list_nodes(session).await?;
-        let docker = self.connect(session).await?;
-        let uploads = self.must_upload(session, &nodes, &docker).await?;
-        let built = self.run_with(session, &docker, Delivery { nodes: &nodes, push, uploads }).await;
+        let built = Box::pin(self.run_for(session, &nodes, push)).await;
         built.map_err(|err| Error { message: format!("{}; nothing was deployed", err.message).into(), ..err })
     }
 
@@ -169,14 +187,63 @@ impl Builds {
                 Vec::new()
             }
         };
-        let docker = self.connect(session).await?;
-        let uploads = self.must_upload(session, &nodes, &docker).await?;
-        self.run_with(session, &docker, Delivery { nodes: &nodes, push: Push::AllTags, uploads }).await
+        Box::pin(self.run_for(session, &nodes, Push::AllTags)).await
+    }
+
+    /// Builds on the nodes or on this machine, and delivers the images.
+    async fn run_for(&self, session: &mut Session<'_>, nodes: &[Node], push: Push) -> Result<Images> {
+        if self.placement.build_on == Some(BuildOn::Node) {
+            if self.is_local {
+                return Err(Error::new(Kind::Usage, "`--no-push` cannot be used with `--build-on node`"));
+            }
+            if !can_build(session).await? {
+                let what = "the cluster has servers or agents that are too old to build images";
+                return Err(Error::new(Kind::Invalid, what).hint(on_node::CLIENT_HINT));
+            }
+            return self.run_on_nodes(session, nodes).await;
+        }
+        let may_use_node = self.placement.build_on.is_none() && !self.is_local;
+        let docker = match Docker::connect(session).await {
+            Ok(docker) => docker,
+            Err(err) if self.targets().any(|target| target.remote.is_some()) => {
+                return Err(err.detail("a node can build an image instead, unless `image` names a registry"));
+            }
+            Err(_) if may_use_node && can_build(session).await? => return self.run_on_nodes(session, nodes).await,
+            Err(err) => return Err(err),
+        };
+        let prefers_node = self.jobs.iter().all(|job| plan::prefers_node(job, nodes, &docker.daemon));
+        if may_use_node && prefers_node && can_build(session).await? {
+            // This machine may have what the node lacks: BuildKit, more memory, or access to a base image.
+            match self.run_on_nodes(session, nodes).await {
+                Ok(images) => return Ok(images),
+                Err(err) => {
+                    let reason = err.details.last().map_or(&*err.message, String::as_str);
+                    let warning = format!("building on this machine, because a node could not: {reason}");
+                    session.note_toned("warning: ", Tone::Busy, &warning);
+                }
+            }
+        }
+        let docker = self.load_secrets(session, docker)?;
+        let uploads = self.must_upload(session, nodes, &docker).await?;
+        self.run_with(session, &docker, Delivery { nodes, push, uploads }).await
+    }
+
+    /// Checks every Dockerfile before the first build starts.
+    async fn run_on_nodes(&self, session: &mut Session<'_>, nodes: &[Node]) -> Result<Images> {
+        let builds: Result<Vec<_>> = self.jobs.iter().map(|job| NodeBuild::prepare(session, job, nodes)).collect();
+        let mut images = Images::new();
+        for build in builds? {
+            images.extend(Box::pin(build.run(session, self.placement, self.job_group.as_deref())).await?);
+        }
+        Ok(images)
     }
 
     /// Builds the images without contacting a cluster or a registry.
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<Images> {
-        let docker = self.connect(session).await?;
+        let docker = Docker::connect(session)
+            .await
+            .map_err(|err| err.detail("with `--push`, a node can build the image instead"))?;
+        let docker = self.load_secrets(session, docker)?;
         self.run_with(session, &docker, Delivery { nodes: &[], push: Push::Nothing, uploads: false }).await
     }
 
@@ -204,8 +271,7 @@ impl Builds {
         Err(Error::new(Kind::Invalid, what).detail(detail).hint(plan::registry_hint(app)))
     }
 
-    async fn connect(&self, session: &Session<'_>) -> Result<Docker> {
-        let mut docker = Docker::connect(session).await?;
+    fn load_secrets(&self, session: &Session<'_>, mut docker: Docker) -> Result<Docker> {
         for job in &self.jobs {
             docker.load_secrets(session, &job.recipe)?;
         }
@@ -308,7 +374,7 @@ the nodes have several architectures: set up Docker's buildx plugin and QEMU, or
 the app on such nodes with `constraints`";
 
 /// Saves a job's images for an upload. Fails if Docker built one for another architecture than it was asked to.
-async fn save(session: &Session<'_>, target: &Target, variants: &[Variant]) -> Result<Arc<[saved::SavedImage]>> {
+async fn save(session: &Session<'_>, target: &Target, variants: &[Variant]) -> Result<Arc<[image_build::SavedImage]>> {
     let mut images = Vec::new();
     for Variant { id, architecture } in variants {
         let image = Docker::save(session, &target.unique_name(id)).await?;
@@ -320,6 +386,11 @@ async fn save(session: &Session<'_>, target: &Target, variants: &[Variant]) -> R
         images.push(image);
     }
     Ok(images.into())
+}
+
+async fn can_build(session: &Session<'_>) -> Result<bool> {
+    let listed = session.request_optional::<ImageList>(Request::get("/v3/images")).await?;
+    Ok(listed.is_some_and(|(list, _)| list.can_build))
 }
 
 async fn list_nodes(session: &Session<'_>) -> Result<Vec<Node>> {

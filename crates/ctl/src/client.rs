@@ -7,4 +7,5 @@ pub(crate) mod session;
 pub(crate) mod sse;
 pub(crate) mod stdio;
 pub(crate) mod stream;
+pub(crate) mod temp_group;
 pub(crate) mod token_store;

@@ -40,6 +40,6 @@ pub use schedule::{CronExpression, LATE_MS_MAX, Schedule, Zone};
 pub use settings::AppSettings;
 pub use sleep::{Sleep, SleepChange, SleepPhase};
 pub use stored_image::{
-    Blob, Digest, IMAGE_COPIES, ImageChange, ImageVariant, LOCAL_REGISTRY, STORED_IMAGES_MAX, StoredImage,
-    UPLOAD_ID_DIGITS, UPLOAD_TAG_PREFIX, is_uploaded_image, oci_architecture,
+    BUILDER_IMAGE, Blob, Digest, IMAGE_COPIES, ImageChange, ImageVariant, LOCAL_REGISTRY, STORED_IMAGES_MAX,
+    StoredImage, UPLOAD_ID_DIGITS, UPLOAD_TAG_PREFIX, is_uploaded_image, oci_architecture,
 };

@@ -42,7 +42,7 @@ pub use replica::{
 };
 pub use secrets::{Secrets, attach_secrets};
 pub use timing::{HeartbeatTiming, SLACK_MS};
-pub use tunnel::{ARCHIVE_ROOT, ATTACH_COMMAND, TunnelQuery, TunnelTarget};
+pub use tunnel::{ARCHIVE_ROOT, ATTACH_COMMAND, BUILD_COMMAND, BuiltImage, TunnelQuery, TunnelTarget};
 pub use usage_history::{HISTORY_DAYS, UsageHistoryResponse, UsageSummary};
 pub use volume_copy::{CopyMessage, CopyProgress, CopyQuery, CopySide, ListedFile, TreeSummary};
 pub use volume_usage::VolumeUsage;

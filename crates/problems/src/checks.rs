@@ -65,9 +65,9 @@ pub fn problems(state: &State, observations: &Observations, now: ClusterTime) ->
     found
 }
 
-/// Returns whether this is the job of `ekiden run APP -- COMMAND`, whose user sees the result. Only its group's name
-/// shows that.
-pub(crate) fn is_one_off_command(app: &str) -> bool {
+/// Returns whether this is the job of `ekiden run APP -- COMMAND` or of a build, whose user sees the result. Only its
+/// group's name shows that.
+pub fn is_one_off_command(app: &str) -> bool {
     let suffix = app.rsplit('/').nth(1).and_then(|group| group.strip_prefix("run-"));
     suffix.is_some_and(|suffix| suffix.len() == 8 && suffix.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }

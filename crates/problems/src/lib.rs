@@ -18,7 +18,7 @@ pub mod testing;
 #[cfg(test)]
 mod tests;
 
-pub use checks::{needs_store_test, problems};
+pub use checks::{is_one_off_command, needs_store_test, problems};
 pub use findings::Findings;
 pub use fix::{Action, Fix};
 pub use list::{List, render_mute};

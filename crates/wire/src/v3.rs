@@ -76,7 +76,9 @@ pub use environment::{CopyRequest, Environment, EnvironmentApp, EnvironmentList,
 pub use event::{ClusterEvent, StreamUpdate};
 pub use exec::{ExecResult, TerminalSize};
 pub use explain::{ClosestNode, Explanation, NodeExplanation, StatusExplanation, Suggestion};
-pub use image::{Image, ImageList, LOCAL_REGISTRY, UploadReply, UploadRequest, is_uploaded_image, oci_architecture};
+pub use image::{
+    BUILDER_IMAGE, Image, ImageList, LOCAL_REGISTRY, UploadReply, UploadRequest, is_uploaded_image, oci_architecture,
+};
 pub use job::{Job, JobRun};
 pub use lock::{Lock, LockList, LockRequest};
 pub use log::{LogLines, LogNotice, LogNoticeLine, LoggedLine};

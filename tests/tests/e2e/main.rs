@@ -43,6 +43,7 @@ mod logs;
 mod metrics_reference;
 mod min_healthy_time;
 mod monitoring;
+mod node_builds;
 mod notifications;
 mod perf;
 mod pipeline;

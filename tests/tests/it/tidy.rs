@@ -14,11 +14,22 @@ use serde_json::Value;
 
 /// Each crate and its exact workspace dependencies. `tests` is not listed because it may use any crate, and `demo-app`
 /// is deployed rather than linked.
-const EDGES: [(&str, &[&str]); 27] = [
+const EDGES: [(&str, &[&str]); 28] = [
     ("acme", &["http-client", "link", "model"]),
     (
         "agent",
-        &["agent-core", "consul-agent", "http-client", "identity", "link", "model", "store", "test-ports", "test-skip"],
+        &[
+            "agent-core",
+            "consul-agent",
+            "http-client",
+            "identity",
+            "image-build",
+            "link",
+            "model",
+            "store",
+            "test-ports",
+            "test-skip",
+        ],
     ),
     ("agent-core", &["model"]),
     (
@@ -59,7 +70,7 @@ const EDGES: [(&str, &[&str]); 27] = [
     ("consul-agent", &[]),
     ("consulrs_derive", &[]),
     ("control", &["cluster", "model", "snapshot-file"]),
-    ("ctl", &["appfile", "http-client", "perf", "snapshot-file", "store", "wire"]),
+    ("ctl", &["appfile", "http-client", "image-build", "perf", "snapshot-file", "store", "wire"]),
     ("demo-app", &[]),
     (
         "ekiden",
@@ -86,6 +97,7 @@ const EDGES: [(&str, &[&str]); 27] = [
     ("gateway", &["http-client", "identity", "link", "model"]),
     ("http-client", &["link", "model"]),
     ("identity", &[]),
+    ("image-build", &[]),
     ("link", &["model"]),
     ("model", &[]),
     ("perf", &[]),
@@ -464,7 +476,8 @@ mod bad_examples {
                 "wire",
             ],
         ));
-        packages.push(package("ctl", &["appfile", "http-client", "perf", "snapshot-file", "store", "wire"]));
+        packages
+            .push(package("ctl", &["appfile", "http-client", "image-build", "perf", "snapshot-file", "store", "wire"]));
         packages.push(package("utils", &["serde"]));
         packages.push(package("tests", &["cluster", "ctl"]));
         assert_eq!(

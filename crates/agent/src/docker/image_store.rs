@@ -21,9 +21,11 @@ impl Docker {
         let containers = self.call("list", WRITE_DEADLINE, |it| it.list_containers(Some(all))).await?;
         let used: BTreeSet<String> = containers.into_iter().filter_map(|it| it.image_id).collect();
         let real = |names: Vec<String>| names.into_iter().filter(|it| !it.starts_with("<none>")).collect();
+        // Docker cannot remove an image before the steps of the builds that are based on it.
+        let parents: BTreeSet<String> = listed.iter().map(|image| image.parent_id.clone()).collect();
         let mut images = Vec::new();
         for it in listed {
-            let Some(pulled) = recorded.remove(&it.id) else { continue };
+            let Some(pulled) = recorded.remove(&it.id).filter(|_| !parents.contains(&it.id)) else { continue };
             let (has_container, tags, digests) = (used.contains(&it.id), real(it.repo_tags), real(it.repo_digests));
             images.push(NodeImage { id: it.id, tags, digests, has_container, pulled });
         }

@@ -59,7 +59,7 @@ impl Docker {
         };
         match create().await {
             Err(Error::Refused { status: 404, .. }) => {
-                self.make_pause_image().await?;
+                self.generate_image(pause::IMAGE).await?;
                 create().await?;
             }
             // A conflict means that an earlier agent process was interrupted while probing.

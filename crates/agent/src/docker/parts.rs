@@ -220,6 +220,7 @@ impl Docker {
 
     /// Removes an instance's containers, anonymous volumes and sandboxes.
     pub(crate) async fn remove(&self, instance: InstanceId) -> OperationResult {
+        self.inner.waiting_builds.take(instance);
         let mut parts = match self.parts(instance).await {
             Ok(parts) => parts,
             Err(error) => return OperationResult::Unavailable { message: error.to_string() },

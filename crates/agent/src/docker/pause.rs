@@ -1,7 +1,6 @@
-//! The image for a pod's network container: one static binary that does nothing.
+//! The images of a pod's network container and of a build's job. Each is one static binary that only waits.
 //!
-//! The agent generates it, so no registry or build step is needed. The binary is an ELF header and a loop around a
-//! blocking system call: 129 bytes on x86-64 and 148 on AArch64.
+//! The agent generates them, so no registry is needed. A binary is an ELF header and a blocking system call.
 
 use super::{Docker, Error, WRITE_DEADLINE};
 use bollard::query_parameters::CreateImageOptions;
@@ -18,6 +17,23 @@ const X86_64: &[u8] = &[0xb8, 34, 0, 0, 0, 0x0f, 0x05, 0xeb, 0xf7];
 
 /// Calls `ppoll(NULL, 0, NULL, NULL)` in a loop, since AArch64 has no `pause`: five `mov`s, `svc`, and a branch back.
 const AARCH64: [u32; 7] = [0xd280_0000, 0xd280_0001, 0xd280_0002, 0xd280_0003, 0xd280_0928, 0xd400_0001, 0x17ff_fffa];
+
+/// Calls `exit(read(0, sp, 1) ^ 1)`, which succeeds only if a byte arrives.
+const BUILDER_X86_64: &[u8] = &[
+    0x31, 0xc0, 0x31, 0xff, 0x48, 0x89, 0xe6, 0xba, 1, 0, 0, 0, 0x0f, 0x05, // read
+    0x83, 0xf0, 1, 0x89, 0xc7, 0xb8, 60, 0, 0, 0, 0x0f, 0x05, // exit
+];
+
+const BUILDER_AARCH64: [u32; 8] = [
+    0xd280_0000,
+    0x9100_03e1,
+    0xd280_0022,
+    0xd280_07e8,
+    0xd400_0001, // read
+    0xd240_0000,
+    0xd280_0ba8,
+    0xd400_0001, // exit
+];
 
 /// Builds a minimal ELF executable with this `e_machine` and code.
 fn elf(machine: u16, code: &[u8]) -> Vec<u8> {
@@ -49,13 +65,24 @@ fn elf(machine: u16, code: &[u8]) -> Vec<u8> {
     file
 }
 
-/// Returns the binary for an architecture, if supported. The agent and the daemon share a host.
-fn program(architecture: &str) -> Option<Vec<u8>> {
+/// Returns an image's binary for an architecture, if supported.
+fn program(image: &str, architecture: &str) -> Option<Vec<u8>> {
+    let (x86_64, aarch64) =
+        if image == IMAGE { (X86_64, &AARCH64[..]) } else { (BUILDER_X86_64, &BUILDER_AARCH64[..]) };
     match architecture {
-        "x86_64" => Some(elf(62, X86_64)),
-        "aarch64" => Some(elf(183, &AARCH64.iter().flat_map(|it| it.to_le_bytes()).collect::<Vec<u8>>())),
+        "x86_64" => Some(elf(62, x86_64)),
+        "aarch64" => Some(elf(183, &aarch64.iter().flat_map(|it| it.to_le_bytes()).collect::<Vec<u8>>())),
         _ => None,
     }
+}
+
+/// Returns an image's binary for this node. The agent and the daemon share a host.
+pub(super) fn native_program(image: &str) -> Result<Vec<u8>, Error> {
+    let architecture = std::env::consts::ARCH;
+    program(image, architecture).ok_or_else(|| Error::Refused {
+        status: 501,
+        message: format!("pods and builds require an x86_64 or aarch64 node, but this node is {architecture}"),
+    })
 }
 
 /// Builds a POSIX `ustar` archive with one executable file at its root.
@@ -80,18 +107,14 @@ fn archive(name: &str, content: &[u8]) -> Vec<u8> {
 }
 
 impl Docker {
-    /// Imports the image into Docker.
-    pub(super) async fn make_pause_image(&self) -> Result<(), Error> {
-        let architecture = std::env::consts::ARCH;
-        let program = program(architecture).ok_or_else(|| Error::Refused {
-            status: 501,
-            message: format!("pods require an x86_64 or aarch64 node, but this node is {architecture}"),
-        })?;
+    /// Imports one of the two images into Docker.
+    pub(super) async fn generate_image(&self, image: &str) -> Result<(), Error> {
+        let program = native_program(image)?;
         let archive = archive(PROGRAM.trim_start_matches('/'), &program);
         let options = CreateImageOptions {
             from_src: Some("-".to_owned()),
-            repo: Some(IMAGE.to_owned()),
-            message: Some("holds the network of a pod".to_owned()),
+            repo: Some(image.to_owned()),
+            message: Some("holds the network of a pod or a build".to_owned()),
             changes: vec![format!("ENTRYPOINT [\"{PROGRAM}\"]"), "LABEL ekiden.pause=1".to_owned()],
             ..CreateImageOptions::default()
         };
@@ -116,7 +139,7 @@ mod tests {
     fn native_binary_runs_until_killed() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("pause");
-        std::fs::write(&file, program(std::env::consts::ARCH).unwrap()).unwrap();
+        std::fs::write(&file, program(IMAGE, std::env::consts::ARCH).unwrap()).unwrap();
         std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o755)).unwrap();
         let mut child = Err(ExecutableFileBusy.into());
         until("the file is no longer open for writing", || {
@@ -132,13 +155,13 @@ mod tests {
 
     #[test]
     fn aarch64_binary_is_well_formed() {
-        let aarch64 = program("aarch64").unwrap();
+        let aarch64 = program(IMAGE, "aarch64").unwrap();
         assert_eq!(aarch64[..20], [&elf(183, &[])[..18], &[183, 0]].concat()[..]);
-        assert_eq!((aarch64.len(), program("x86_64").unwrap().len()), (148, 129));
+        assert_eq!((aarch64.len(), program(IMAGE, "x86_64").unwrap().len()), (148, 129));
         // The branch goes back to the first instruction, and the system call is number 73, `ppoll`.
         assert_eq!(AARCH64[6] & 0x03ff_ffff, 0x0400_0000 - 6);
         assert_eq!(AARCH64[4], 0xd280_0000 | 73 << 5 | 8);
-        assert_eq!(program("riscv64"), None);
+        assert_eq!(program(IMAGE, "riscv64"), None);
     }
 
     #[test]

@@ -356,11 +356,11 @@ fn pod_container(
     Ok((body, wanted))
 }
 
-fn shell() -> Vec<String> {
+pub(super) fn shell() -> Vec<String> {
     vec!["/bin/sh".to_owned(), "-c".to_owned()]
 }
 
-fn env_list(env: &BTreeMap<String, String>) -> Vec<String> {
+pub(super) fn env_list(env: &BTreeMap<String, String>) -> Vec<String> {
     env.iter().map(|(name, value)| format!("{name}={value}")).collect()
 }
 
@@ -495,7 +495,7 @@ pub(super) fn sandboxes<'a>(assignment: &'a Assignment, dirs: &Dirs) -> Vec<(Pat
 }
 
 /// Returns the settings common to all containers.
-fn host_config(resources: Resources, place: &HostContext) -> HostConfig {
+pub(super) fn host_config(resources: Resources, place: &HostContext) -> HostConfig {
     let memory = Some(resources.memory_bytes).filter(|it| *it > 0);
     let pids = memory.map_or(PIDS_WITHOUT_MEMORY_LIMIT, |it| ((it >> 20) * PIDS_PER_MIB).clamp(PIDS_MIN, PIDS_MAX));
     HostConfig {

@@ -125,7 +125,7 @@ impl Docker {
         }
     }
 
-    async fn open_stdin(&self, container: &str) -> Result<AttachContainerResults, Error> {
+    pub(super) async fn open_stdin(&self, container: &str) -> Result<AttachContainerResults, Error> {
         let detach_keys = Some(DETACH_KEYS.to_owned());
         let options = AttachContainerOptions { stream: true, stdin: true, detach_keys, ..Default::default() };
         self.call("attach", READ_DEADLINE, |docker| docker.attach_container(container, Some(options))).await
@@ -157,7 +157,7 @@ impl Docker {
     }
 
     /// Completes when Docker confirms that a container no longer runs.
-    async fn exited(&self, container: &str) {
+    pub(super) async fn exited(&self, container: &str) {
         loop {
             sleep(EXIT_INTERVAL).await;
             match self.call("inspect", READ_DEADLINE, |docker| docker.inspect_container(container, None)).await {

@@ -16,6 +16,9 @@ const RETRY_AFTER: [Duration; 3] = [Duration::from_secs(1), Duration::from_secs(
 /// The number of the daemon's images that are searched for reusable layers.
 const SEARCHED_MAX: usize = 32;
 
+/// The repository of the images of a build's steps.
+pub(super) const BUILD_CACHE: &str = "ekiden.localhost/ekiden/build-cache";
+
 /// Why an attempt to load an image failed.
 enum Failure {
     Fetch(uploads::Error),
@@ -25,9 +28,12 @@ enum Failure {
 }
 
 impl Docker {
-    /// Fails if Docker would read `reference` as the ID of an uploaded image. The cluster checks who may use an image by
-    /// its name, and the first digits of an ID are easy to guess.
-    pub(super) async fn reject_id_of_upload(&self, reference: &str) -> Result<(), Error> {
+    /// Fails for a step of a build, and if Docker would read `reference` as the ID of an uploaded image. The cluster
+    /// checks who may use an image by its name, and the first digits of an ID are easy to guess.
+    pub(super) async fn reject_private_image(&self, reference: &str) -> Result<(), Error> {
+        if reference.starts_with(BUILD_CACHE) {
+            return Err(refusal(reference, "it is a step of a build; use a name from `ekiden image list`"));
+        }
         let is_id = reference.trim_start_matches("sha256:").bytes().all(|digit| digit.is_ascii_hexdigit());
         // The containerd image store also finds an image by its repository and ID.
         let has_id = reference.starts_with(model::LOCAL_REGISTRY) && reference.contains('@');
@@ -39,7 +45,7 @@ impl Docker {
             Err(Error::Refused { .. }) => return Ok(()),
             Err(error) => return Err(error),
         };
-        if tags.is_empty() || !tags.iter().all(|tag| is_uploaded_image(tag)) {
+        if tags.is_empty() || !tags.iter().all(|tag| is_uploaded_image(tag) || tag.starts_with(BUILD_CACHE)) {
             return Ok(());
         }
         Err(refusal(reference, "it is the ID of an uploaded image; use a name from `ekiden image list`"))

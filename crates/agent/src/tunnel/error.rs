@@ -22,6 +22,14 @@ pub(super) enum Error {
     ConnectFromOutside { port: u16, cause: io::Error },
     #[error("the connection to port {port} failed: {cause}")]
     Broken { port: u16, cause: io::Error },
+    #[error("cannot read the build's input: {0}")]
+    BuildInput(io::Error),
+    #[error("the build was stopped, because a disk of the node is {percent}% full")]
+    DiskFull { percent: u8 },
+    #[error("cannot store the image: {0}")]
+    Store(#[from] crate::uploads::Error),
+    #[error(transparent)]
+    Build(#[from] docker::BuildError),
     #[error(transparent)]
     Files(#[from] io::Error),
     #[error(transparent)]

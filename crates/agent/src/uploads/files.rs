@@ -72,8 +72,13 @@ impl Files {
         Ok(blob)
     }
 
+    /// Returns a stored blob, if it is intact.
+    pub(super) fn verified(&self, digest: &Digest) -> Result<Blob, Error> {
+        verify(&self.path(digest), digest.clone())
+    }
+
     pub(super) fn discard_if_damaged(&self, digest: &Digest) -> Result<(), Error> {
-        if let Err(Error::Mismatch(_)) = verify(&self.path(digest), digest.clone()) {
+        if let Err(Error::Mismatch(_)) = self.verified(digest) {
             tracing::warn!(%digest, "deleting a damaged blob");
             fs::remove_file(self.path(digest))?;
         }

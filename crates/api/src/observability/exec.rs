@@ -72,7 +72,7 @@ pub(super) fn allowed_instance<'a>(state: &'a State, request: &Request) -> Resul
     Ok(instance)
 }
 
-pub(super) fn named_instance<'a>(state: &'a State, request: &Request) -> Result<&'a Instance, Error> {
+pub(crate) fn named_instance<'a>(state: &'a State, request: &Request) -> Result<&'a Instance, Error> {
     let name = &request.params.name;
     let id = name.parse::<InstanceId>().ok().or_else(|| render::parse_task_id(name).ok().map(|it| it.1));
     id.and_then(|it| state.instance(it)).map(AsRef::as_ref).ok_or_else(|| Error::no_task(name))

@@ -90,6 +90,7 @@ async fn open(
     let record = match &target {
         TunnelTarget::Port { port, .. } => format!("ekiden port-forward {} {port}", instance.app),
         TunnelTarget::Stdin { .. } => model::protocol::ATTACH_COMMAND.to_owned(),
+        TunnelTarget::Build { .. } => model::protocol::BUILD_COMMAND.to_owned(),
         TunnelTarget::Download { path } => format!("ekiden cp from {}", shell_quote(path)),
         TunnelTarget::Upload { path, .. } => format!("ekiden cp to {}", shell_quote(path)),
     };

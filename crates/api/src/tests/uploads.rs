@@ -95,6 +95,7 @@ async fn try_upload(
             UploadReply::Missing(missing) => missing,
             UploadReply::Stored { image, .. } => return Ok(Uploaded { name: image, sent_layers }),
             UploadReply::Failed(reason) => return Err(reason),
+            UploadReply::Built { .. } => panic!("nothing was built"),
         };
         for wanted in missing {
             let content = *known.iter().chain([&config]).find(|blob| digest(blob) == wanted).unwrap_or(&"junk");

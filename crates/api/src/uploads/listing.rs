@@ -32,5 +32,5 @@ pub(super) async fn list(api: &Api) -> Result<Response, Error> {
             replicating: lacks_copies(image, &reliable),
         });
     }
-    ok(&v3::ImageList { images, cannot_upload: state.upload_blocker() })
+    ok(&v3::ImageList { images, cannot_upload: state.upload_blocker(), can_build: state.can_build() })
 }

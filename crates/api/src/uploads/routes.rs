@@ -1,13 +1,17 @@
 //! The routes for uploaded images.
 
-use super::{listing, upload};
-use crate::route::operation::{endpoint_spec, required};
+use super::{build, listing, upload};
+use crate::route::operation::{endpoint_spec, required, text};
 use crate::route::{Access, Action, Endpoint, Route};
 use cluster::Role;
 use wire::schemas::Schema;
 use wire::v3;
 
-pub(crate) const ROUTES: &[Route] = &[IMAGE_LIST.at("GET", "/v3/images"), IMAGE_UPLOAD.at("GET", "/v3/images/upload")];
+pub(crate) const ROUTES: &[Route] = &[
+    IMAGE_LIST.at("GET", "/v3/images"),
+    IMAGE_UPLOAD.at("GET", "/v3/images/upload"),
+    INSTANCE_BUILD.at("GET", "/v3/instances/{instance}/build"),
+];
 
 const IMAGE_LIST: Action = Action {
     endpoint: Endpoint::ImageList,
@@ -31,5 +35,20 @@ const IMAGE_UPLOAD: Action = Action {
             .query(&[required("app", "The ID of the app that the image is for.")])
             .empty_response(101, "The upload starts.")
             .errors(&[403, 409, 422, 426])
+    },
+};
+
+const INSTANCE_BUILD: Action = Action {
+    endpoint: Endpoint::InstanceBuild,
+    access: Access::InScope(Role::Deployer),
+    handler: |api, request| Box::pin(build::start(api, request)),
+    describe: || {
+        endpoint_spec("Builds an image in a job over a WebSocket, as `ekiden deploy --build-on node` does")
+            .query(&[
+                required("app", "The ID of the app that the image is for."),
+                text("image", "An image that the Dockerfile reads. Repeat it for each one."),
+            ])
+            .empty_response(101, "The build starts.")
+            .errors(&[403, 404, 409, 422, 426])
     },
 };

@@ -5,75 +5,32 @@
 //! gives no access to its content.
 
 use super::manifest;
+use super::session::{self, keeping_alive, next_message, reply};
 use crate::context::Api;
 use crate::transport::error::Error;
 use crate::transport::request::Request;
-use crate::transport::socket::{Handshake, Socket};
+use crate::transport::socket::Socket;
 use axum::response::Response;
 use cluster::image_copies::{rank_nodes, sources};
-use cluster::{
-    AccessDenied, AppId, Command, Digest, IMAGE_COPIES, NodeId, PathId, Principal, Rejected, Role, State, StoredImage,
-};
+use cluster::{AppId, Command, Digest, IMAGE_COPIES, NodeId, Principal, State, StoredImage};
 use control::BlobStore;
 use futures::future::try_join_all;
-use futures::{SinkExt as _, StreamExt as _};
-use model::protocol::{BLOB_KEEPALIVE, BlobRequest, BlobResponse};
+use model::protocol::{BlobRequest, BlobResponse};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-use std::time::Duration;
-use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Message;
 use wire::v3::{self, UploadReply};
 
-/// The size limit of a message, and so of an image's configurations.
-const MESSAGE_BYTES_MAX: usize = 1 << 20;
-
-/// How long a client may send nothing. Less than an agent waits for the server.
-const CLIENT_TIMEOUT: Duration = Duration::from_mins(1);
-
-/// How long a client may take to read the last message. Closing while it still sends would discard that message.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
-
-const CLIENT_GONE: &str = "the client stopped sending";
-
 pub(super) async fn start(api: &Api, request: &Request) -> Result<Response, Error> {
-    let app = AppId::parse(request.query.first("app").unwrap_or_default())
-        .map_err(|error| Error::Argument(format!("parameter 'app' must be an app ID: {error}")))?;
-    if let Some(token) = request.caller.token.as_ref().filter(|token| !token.scope.covers(app.as_str())) {
-        let (name, role, scope) = (token.name.clone(), token.role, token.scope.clone());
-        let denied = AccessDenied { name, role, scope, needs: Role::Deployer, path: Some(PathId::from(&app)) };
-        return Err(Rejected::Forbidden(Box::new(denied)).into());
-    }
-    let handshake = Handshake::of(request)?;
-    if let Some(reason) = api.state().await?.upload_blocker() {
-        return Err(Error::Conflict(format!("cannot accept an image: {reason}")));
-    }
-    let permit = Arc::clone(&api.uploads).try_acquire_owned().map_err(|_| Error::Busy { what: "uploads" })?;
-    let unauthenticated = api.until_unauthenticated(&request.caller);
-    let (api, principal) = (api.clone(), request.principal());
-    Ok(handshake.accept(MESSAGE_BYTES_MAX, move |mut socket| async move {
-        let result = tokio::select! {
-            result = Box::pin(receive_image(&api, principal, &app, &mut socket)) => result,
-            () = api.shutdown.cancelled() => Err("the server is shutting down".to_owned()),
-            () = unauthenticated => Err("the token has expired or was revoked".to_owned()),
-        };
-        let last = result.unwrap_or_else(|reason| {
-            tracing::warn!(%app, reason, "cannot store an uploaded image");
-            UploadReply::Failed(reason)
-        });
-        if reply(&mut socket, &last).await.is_ok() {
-            let _ = timeout(CLOSE_TIMEOUT, async { while let Some(Ok(_)) = socket.next().await {} }).await;
-        }
-        drop(permit);
-    }))
+    let (app, principal) = (session::owner(request)?, request.principal());
+    session::accept(api, request, app, |api, app, socket| Box::pin(receive_image(api, principal, app, socket))).await
 }
 
 /// The blobs of an upload that the cluster has.
 #[derive(Default)]
-struct Present {
-    sizes: BTreeMap<Digest, u64>,
+pub(super) struct Present {
+    pub(super) sizes: BTreeMap<Digest, u64>,
     /// The nodes that have some of them.
-    sources: BTreeSet<NodeId>,
+    pub(super) sources: BTreeSet<NodeId>,
 }
 
 impl Present {
@@ -94,7 +51,7 @@ impl Present {
 }
 
 /// A node that receives the upload.
-struct Target {
+pub(super) struct Target {
     node: NodeId,
     agent: u64,
     store: Box<dyn BlobStore>,
@@ -109,8 +66,7 @@ async fn receive_image(
     let Message::Text(text) = next_message(socket).await? else { return Err("expected a JSON message".to_owned()) };
     let request: v3::UploadRequest =
         serde_json::from_str(&text).map_err(|error| format!("invalid request: {error}"))?;
-    let mut image = manifest::parse(app, &request.configs)?;
-    let name = manifest::name(app, &image);
+    let image = manifest::parse(app, &request.configs)?;
     let state = api.state().await.map_err(|error| error.to_string())?;
     let mut targets = keeping_alive(socket, connect(api, &state, &image)).await?;
     let Present { mut sizes, sources } = Present::find(&state, &image, &api.control.answering());
@@ -123,22 +79,37 @@ async fn receive_image(
         let bytes = receive_blob(socket, &mut targets, &digest).await?;
         sizes.insert(digest, bytes);
     }
+    let present = Present { sizes, sources };
+    let image = keeping_alive(socket, store(api, principal, app, image, present, &mut targets)).await?;
+    Ok(UploadReply::Stored { image, nodes: targets.iter().map(|target| target.node.to_string()).collect() })
+}
+
+/// Has the targets fetch the blobs that they lack, records the image, and returns its name.
+pub(super) async fn store(
+    api: &Api,
+    principal: Principal,
+    app: &AppId,
+    mut image: StoredImage,
+    Present { sizes, sources }: Present,
+    targets: &mut [Target],
+) -> Result<String, String> {
+    let name = manifest::name(app, &image);
     for variant in &mut image.variants {
         for blob in variant.layers.iter_mut().chain([&mut variant.config]) {
-            blob.bytes = sizes[&blob.digest];
+            blob.bytes = *sizes.get(&blob.digest).ok_or_else(|| format!("Docker did not export {}", blob.digest))?;
         }
     }
 
     let hold = BlobRequest::Hold { name: name.clone(), image: image.clone(), sources: sources.into_iter().collect() };
-    keeping_alive(socket, call_all(&mut targets, &hold)).await?;
+    call_all(targets, &hold).await?;
     image.holders = targets.iter().map(|target| target.agent).collect();
     let command = Command::AddImage { name: name.clone(), image: Box::new(image) };
     api.control.submit(principal, command).await.map_err(|error| error.to_string())?;
-    Ok(UploadReply::Stored { image: name, nodes: targets.iter().map(|target| target.node.to_string()).collect() })
+    Ok(name)
 }
 
 /// Connects to the best nodes that respond. Fails if too few do for the image to survive the loss of one.
-async fn connect(api: &Api, state: &State, image: &StoredImage) -> Result<Vec<Target>, String> {
+pub(super) async fn connect(api: &Api, state: &State, image: &StoredImage) -> Result<Vec<Target>, String> {
     let n_wanted = state.reliable_agents().len().clamp(1, IMAGE_COPIES);
     let (mut targets, mut reason) = (Vec::new(), "the other agents are not connected".to_owned());
     for node in rank_nodes(state, image, &api.control.answering()) {
@@ -171,37 +142,4 @@ async fn receive_blob(socket: &mut Socket, targets: &mut [Target], digest: &Dige
 
 async fn call_all(targets: &mut [Target], request: &BlobRequest) -> Result<Vec<BlobResponse>, String> {
     try_join_all(targets.iter_mut().map(|target| target.store.call(request))).await
-}
-
-/// Pings the client while it waits for `work`, so that neither it nor a proxy gives up.
-async fn keeping_alive<T>(socket: &mut Socket, work: impl Future<Output = Result<T, String>>) -> Result<T, String> {
-    let mut work = std::pin::pin!(work);
-    loop {
-        match timeout(BLOB_KEEPALIVE, &mut work).await {
-            Ok(result) => return result,
-            Err(_) => send(socket, Message::Ping(bytes::Bytes::new())).await?,
-        }
-    }
-}
-
-async fn next_message(socket: &mut Socket) -> Result<Message, String> {
-    let next = async {
-        loop {
-            match socket.next().await {
-                Some(Ok(Message::Ping(_) | Message::Pong(_))) => {}
-                Some(Ok(Message::Close(_))) | None => return Err(CLIENT_GONE.to_owned()),
-                Some(message) => return message.map_err(|error| format!("cannot read a message: {error}")),
-            }
-        }
-    };
-    timeout(CLIENT_TIMEOUT, next).await.unwrap_or_else(|_| Err(CLIENT_GONE.to_owned()))
-}
-
-async fn reply(socket: &mut Socket, reply: &UploadReply) -> Result<(), String> {
-    send(socket, Message::text(serde_json::json!(reply).to_string())).await
-}
-
-async fn send(socket: &mut Socket, message: Message) -> Result<(), String> {
-    let sent = timeout(CLIENT_TIMEOUT, socket.send(message)).await;
-    if matches!(sent, Ok(Ok(()))) { Ok(()) } else { Err(CLIENT_GONE.to_owned()) }
 }

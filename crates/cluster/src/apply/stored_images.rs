@@ -3,9 +3,9 @@
 use super::Applier;
 use crate::apply::targets::{Target, Targets};
 use crate::command::{Principal, Rejected};
-use crate::state::format_version::STORED_IMAGES;
+use crate::state::format_version::{NODE_BUILDS, STORED_IMAGES};
 use crate::state::stored_images::{images_of, uploaded_images_of};
-use model::{IMAGE_COPIES, ImageChange, PathId, RunSpec, STORED_IMAGES_MAX, StoredImage};
+use model::{BUILDER_IMAGE, Digest, IMAGE_COPIES, ImageChange, PathId, RunSpec, STORED_IMAGES_MAX, StoredImage};
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -76,6 +76,10 @@ impl Applier<'_> {
     /// Returns the run spec as run policies see it. A stored image's name derives from its content, as a digest does.
     pub(super) fn with_stored_images_pinned<'a>(&self, run: &'a RunSpec) -> Cow<'a, RunSpec> {
         let mut pinned = Cow::Borrowed(run);
+        // The agent generates this image, so its tag cannot move.
+        if run.image == BUILDER_IMAGE && self.state.supports(NODE_BUILDS) {
+            pinned.to_mut().digests.insert(run.image.clone(), Digest::from_hash([0; 32]).to_string());
+        }
         for name in uploaded_images_of(run) {
             if let Some(variant) = self.state.images.get(name).and_then(|image| image.variants.first()) {
                 pinned.to_mut().digests.insert(name.to_owned(), variant.config.digest.to_string());

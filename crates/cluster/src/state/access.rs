@@ -140,8 +140,11 @@ impl State {
             matches!(command, Command::RecordExec { command, .. } if command.starts_with(SNAPSHOT_COMMAND));
         let is_input =
             matches!(command, Command::RecordExec { command, .. } if command == model::protocol::ATTACH_COMMAND);
+        let is_build =
+            matches!(command, Command::RecordExec { command, .. } if command == model::protocol::BUILD_COMMAND);
         let role = if (is_snapshot && self.supports(PROJECT_PREVIEWS))
             || (is_input && self.supports(super::format_version::JOB_INPUT))
+            || (is_build && self.supports(super::format_version::NODE_BUILDS))
         {
             Role::Deployer
         } else {

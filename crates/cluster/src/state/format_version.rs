@@ -170,6 +170,9 @@ pub const INHERITED_GUARDS: Capability = Capability(13);
 /// A client can attach to the standard input of a job.
 pub const JOB_INPUT: Capability = Capability(13);
 
+/// A deployer may build an image in a job.
+pub(crate) const NODE_BUILDS: Capability = Capability(13);
+
 /// Data snapshots are stored under their plain names.
 pub(crate) const NESTED_SNAPSHOTS: Capability = Capability(12);
 

@@ -63,3 +63,29 @@ fn quota_covers_the_group_and_names_largest_apps() {
     cluster.submit(scale(1)).unwrap();
     assert_eq!(rules(cluster.submit(scale(2))), ["instances"]);
 }
+
+#[test]
+fn build_may_read_only_the_images_that_an_app_may_run() {
+    let mut cluster = Cluster::with_nodes(0);
+    let mut job = image(app("/pay/run-1/build", 1), BUILDER_IMAGE);
+    let refusal = |cluster: &Cluster, job: &AppSpec, image: &str| {
+        cluster.state.build_refusal(job, &[image.to_owned()].into()).unwrap_or_default()
+    };
+    assert!(refusal(&cluster, &job, "a").contains("not the job of a build"));
+    (job.policy.settings.job, job.policy.settings.job_stdin) = (true.into(), true.into());
+    cluster.submit(set("/", RunPolicy { digests: true, ..RunPolicy::default() })).unwrap();
+    assert_eq!(rules(cluster.put(job.clone())), [""; 0]);
+    cluster.submit(set("/pay", only("registry.example"))).unwrap();
+    let allowed = "registry.example/base@sha256:00";
+    assert_eq!(refusal(&cluster, &job, allowed), "");
+    for (image, reason) in [
+        ("registry.example/base:1", "no digest"),
+        ("base@sha256:00", "is from"),
+        ("ekiden.localhost/a:1", "no registry"),
+    ] {
+        assert!(refusal(&cluster, &job, image).contains(reason), "{image}");
+    }
+    job.run.user = Some("nobody".to_owned());
+    cluster.submit(set("/pay", RunPolicy { no_root: true, ..RunPolicy::default() })).unwrap();
+    assert!(refusal(&cluster, &job, allowed).contains("as root"));
+}

@@ -1,12 +1,13 @@
 //! Runs the Docker CLI. Arguments never pass through a shell, and its output goes to stderr.
 
 use super::plan::Daemon;
-use super::saved::SavedImage;
+use super::source;
+use super::transcript::Transcript;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use appfile::{BuildArg, BuildSecret, LOCAL_REGISTRY, Recipe};
+use appfile::{BuildSecret, LOCAL_REGISTRY, Recipe};
+use image_build::SavedImage;
 use serde_json::Value;
-use std::collections::VecDeque;
 use std::ffi::OsString;
 use std::hash::{BuildHasher, RandomState};
 use std::io;
@@ -14,9 +15,6 @@ use std::process::Stdio;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 use wire::Redactor;
-
-/// How many lines of output an error includes if `--quiet` hid them.
-const TAIL_LINES: usize = 20;
 
 /// The Docker CLI on this machine.
 pub(super) struct Docker {
@@ -43,19 +41,12 @@ impl Docker {
 
     /// Checks that a recipe's secrets are available, and hides them from all later output.
     pub(super) fn load_secrets(&mut self, session: &Session<'_>, recipe: &Recipe) -> Result<()> {
-        for (name, secret) in &recipe.secrets {
-            if !self.has_buildx {
-                let err = Error::new(Kind::Usage, format!("the build secret `{name}` needs BuildKit"));
-                return Err(err.hint("install Docker's buildx plugin, and do not set DOCKER_BUILDKIT=0"));
-            }
-            let value = match secret {
-                BuildSecret::Env(variable) => session.var(variable).ok_or_else(|| format!("{variable} is not set")),
-                BuildSecret::File(path) => std::fs::read(path)
-                    .map(|it| String::from_utf8_lossy(&it).into_owned())
-                    .map_err(|err| format!("{}: {err}", path.display())),
-            };
-            let missing = |why| Error::new(Kind::NotFound, format!("cannot read the build secret `{name}`: {why}"));
-            self.redactor.add(&value.map_err(missing)?);
+        if let Some(name) = recipe.secrets.keys().next().filter(|_| !self.has_buildx) {
+            let err = Error::new(Kind::Usage, format!("the build secret `{name}` needs BuildKit"));
+            return Err(err.hint("install Docker's buildx plugin, and do not set DOCKER_BUILDKIT=0"));
+        }
+        for value in source::secrets(session, recipe)?.values() {
+            self.redactor.add(&String::from_utf8_lossy(value));
         }
         Ok(())
     }
@@ -129,7 +120,7 @@ impl Docker {
         let (stdout, stderr) = pipes.ok_or_else(|| cannot_run(&io::ErrorKind::BrokenPipe.into()))?;
         let (mut stdout, mut stderr) = (BufReader::new(stdout).split(b'\n'), BufReader::new(stderr).split(b'\n'));
         let (mut is_stdout_open, mut is_stderr_open) = (true, true);
-        let (mut tail, mut cause) = (VecDeque::new(), None);
+        let (mut transcript, mut cause) = (Transcript::new(&self.redactor), None);
         while is_stdout_open || is_stderr_open {
             let (read, is_stderr) = tokio::select! {
                 biased;
@@ -144,23 +135,15 @@ impl Docker {
             if !is_stderr {
                 observe(&raw);
             }
-            for line in self.redactor.clean(&raw).split('\r').filter(|it| !it.trim().is_empty()) {
-                session.note(&format!("  {line}"));
-                // Docker Desktop prints a link after the error.
-                if is_stderr && !line.starts_with("View build details") {
-                    cause = Some(line.to_owned());
-                }
-                if tail.len() == TAIL_LINES {
-                    tail.pop_front();
-                }
-                tail.push_back(line.to_owned());
-            }
+            // Docker Desktop prints a link after the error.
+            let may_be_cause = |line: &String| is_stderr && !line.starts_with("View build details");
+            cause = transcript.print(session, &raw).filter(may_be_cause).or(cause);
         }
         if child.wait().await.map_err(|err| cannot_run(&err))?.success() {
             return Ok(());
         }
-        let details: Vec<String> = if session.is_quiet() { tail.into() } else { cause.into_iter().collect() };
-        Err(details.into_iter().fold(Error::new(Kind::Unexpected, failure), Error::detail))
+        let details = transcript.hidden(session).chain(cause.filter(|_| !session.is_quiet()));
+        Err(details.fold(Error::new(Kind::Unexpected, failure), Error::detail))
     }
 }
 
@@ -208,13 +191,7 @@ fn build_arguments(recipe: &Recipe, buildx: bool, tag: &str, var: impl Fn(&str) 
     let mut options = vec![format!("--tag={tag}")];
     options.extend(recipe.target.iter().map(|it| format!("--target={it}")));
     options.extend(recipe.platform.iter().map(|it| format!("--platform={it}")));
-    for (name, arg) in &recipe.args {
-        let value = match arg {
-            BuildArg::Text(text) => Some(text.clone()),
-            BuildArg::Env(variable) => var(variable),
-        };
-        options.extend(value.map(|it| format!("--build-arg={name}={it}")));
-    }
+    options.extend(source::args(recipe, var).iter().map(|(name, value)| format!("--build-arg={name}={value}")));
     options.extend(recipe.secrets.iter().map(|(name, secret)| match secret {
         BuildSecret::Env(variable) => format!("--secret=id={name},env={variable}"),
         // Docker parses the option as CSV.

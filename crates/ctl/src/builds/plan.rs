@@ -159,7 +159,28 @@ pub(crate) fn registry_hint(app: &str) -> String {
 
 /// Returns the nodes' architectures, as an image's configuration names them.
 pub(crate) fn architectures(nodes: &[Node]) -> BTreeSet<&str> {
-    live(nodes).filter_map(|node| node.versions.get(ARCHITECTURE)).map(|machine| oci_architecture(machine)).collect()
+    live(nodes).filter_map(node_architecture).collect()
+}
+
+pub(crate) fn node_architecture(node: &Node) -> Option<&str> {
+    node.versions.get(ARCHITECTURE).map(|machine| oci_architecture(machine))
+}
+
+/// Returns the architectures that an uploaded image must have.
+pub(crate) fn wanted_architectures<'a>(recipe: &'a Recipe, nodes: &'a [Node]) -> BTreeSet<&'a str> {
+    recipe.platform.as_deref().map_or_else(|| architectures(nodes), |platform| [named_architecture(platform)].into())
+}
+
+/// Returns whether a node can build an image that this daemon could build only under emulation.
+pub(crate) fn prefers_node(job: &Job, nodes: &[Node], daemon: &Daemon) -> bool {
+    let wanted = wanted_architectures(&job.recipe, nodes);
+    job.pushed_names().is_empty()
+        && wanted.is_subset(&architectures(nodes))
+        && wanted.iter().any(|architecture| *architecture != oci_architecture(&daemon.architecture))
+}
+
+fn named_architecture(platform: &str) -> &str {
+    oci_architecture(platform.split('/').nth(1).unwrap_or(platform))
 }
 
 /// Returns the platforms to build a recipe for, where `None` leaves the choice to Docker. A push carries only one.
@@ -181,8 +202,7 @@ pub(crate) fn platforms(
 
 /// Returns the architecture of a platform from [`platforms`].
 pub(crate) fn architecture_of<'a>(platform: Option<&'a str>, daemon: &'a Daemon) -> &'a str {
-    let named = platform.map(|platform| platform.split('/').nth(1).unwrap_or(platform));
-    oci_architecture(named.unwrap_or(&daemon.architecture))
+    named_architecture(platform.unwrap_or(&daemon.architecture))
 }
 
 /// Warns about the nodes that cannot run an image that is built only for these architectures.

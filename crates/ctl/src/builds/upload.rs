@@ -1,12 +1,12 @@
 //! Uploads an image to the cluster. [`UploadRequest`] describes the protocol.
 
-use super::saved::SavedImage;
 use crate::client::remote::{Request, Socket};
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
 use crate::output::table::Tone;
 use crate::text;
 use futures::{Sink, SinkExt as _, Stream, StreamExt as _};
+use image_build::SavedImage;
 use std::collections::BTreeSet;
 use std::io::{self, BufWriter, Write};
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use tokio_tungstenite::tungstenite::{self, Message};
 use wire::v3::{UploadReply, UploadRequest};
 
 /// The size of a message. A slow connection must send one within the server's timeout of a minute.
-const CHUNK_BYTES: usize = 256 << 10;
+pub(super) const CHUNK_BYTES: usize = 256 << 10;
 
 /// The number of compressed chunks that may wait for the network.
 const CHUNKS_WAITING: usize = 8;
@@ -26,7 +26,7 @@ const CHUNKS_WAITING: usize = 8;
 const SERVER_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// The same while the client only waits. The server then sends a ping every few seconds.
-const REPLY_TIMEOUT: Duration = Duration::from_mins(2);
+pub(super) const REPLY_TIMEOUT: Duration = Duration::from_mins(2);
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -63,8 +63,23 @@ pub(super) async fn upload(session: &mut Session<'_>, app: &str, variants: &Arc<
     Ok(image)
 }
 
-const UNEXPECTED: &str = "the server sent an unexpected message";
-const LOST: &str = "the connection to the server was lost";
+/// Stores the images that nodes have built, one for each architecture, as one image of `app`. Returns its name.
+pub(super) async fn combine(session: &Session<'_>, app: &str, configs: &[String]) -> Result<String> {
+    let mut socket = session.socket(&Request::get("/v3/images/upload").with("app", app)).await?;
+    let failed = |reason: String| Error::new(Kind::Temporary, format!("cannot store the image of {app}: {reason}"));
+    let request = UploadRequest { configs: configs.to_vec() };
+    send(&mut socket, Message::text(serde_json::json!(request).to_string())).await.map_err(failed)?;
+    loop {
+        match next_reply(&mut socket, REPLY_TIMEOUT).await.map_err(failed)? {
+            UploadReply::Missing(missing) if missing.is_empty() => {}
+            UploadReply::Stored { image, .. } => return Ok(image),
+            _ => return Err(failed("the nodes that have its layers are not connected".to_owned())),
+        }
+    }
+}
+
+pub(super) const UNEXPECTED: &str = "the server sent an unexpected message";
+pub(super) const LOST: &str = "the connection to the server was lost";
 
 /// Returns each digest with the index of a variant that has its blob. A retry would not bring back one that is absent.
 fn locate<'a>(app: &str, variants: &[SavedImage], digests: &'a [String]) -> Result<Vec<(&'a str, usize)>> {
@@ -110,7 +125,7 @@ async fn send_blobs(
     Ok(())
 }
 
-async fn send(sender: &mut (impl Sink<Message> + Unpin), message: Message) -> Result<(), String> {
+pub(super) async fn send(sender: &mut (impl Sink<Message> + Unpin), message: Message) -> Result<(), String> {
     let sent = timeout(SERVER_TIMEOUT, sender.send(message)).await;
     if matches!(sent, Ok(Ok(()))) { Ok(()) } else { Err(LOST.to_owned()) }
 }
@@ -119,9 +134,20 @@ async fn next_reply(
     receiver: &mut (impl Stream<Item = tungstenite::Result<Message>> + Unpin),
     silence_max: Duration,
 ) -> Result<UploadReply, String> {
+    next_reply_with(receiver, silence_max, |_| {}).await
+}
+
+/// Passes the binary messages before the reply to `output`.
+pub(super) async fn next_reply_with(
+    receiver: &mut (impl Stream<Item = tungstenite::Result<Message>> + Unpin),
+    silence_max: Duration,
+    mut output: impl FnMut(&[u8]),
+) -> Result<UploadReply, String> {
     loop {
         let Ok(Some(Ok(message))) = timeout(silence_max, receiver.next()).await else { return Err(LOST.to_owned()) };
-        if let Message::Text(text) = message {
+        if let Message::Binary(bytes) = &message {
+            output(bytes);
+        } else if let Message::Text(text) = message {
             return match serde_json::from_str(&text).map_err(|_| UNEXPECTED.to_owned())? {
                 UploadReply::Failed(reason) => Err(reason),
                 reply => Ok(reply),

@@ -8,6 +8,9 @@ use std::fmt::{self, Write as _};
 /// The registry in the names of images that are in no registry. No such host exists.
 pub const LOCAL_REGISTRY: &str = "ekiden.localhost";
 
+/// The image of a job that reserves a build's resources. Each agent generates it.
+pub const BUILDER_IMAGE: &str = "ekiden.localhost/ekiden/builder:1";
+
 /// The start of an uploaded image's tag. [`UPLOAD_ID_DIGITS`] hexadecimal digits follow.
 pub const UPLOAD_TAG_PREFIX: &str = "upload-";
 pub const UPLOAD_ID_DIGITS: usize = 32;
@@ -83,6 +86,14 @@ pub enum ImageChange {
     LoseHolder { image: String, agent: u64 },
     /// Removes those of the images that nothing uses.
     Collect { images: BTreeSet<String> },
+}
+
+impl crate::AppSpec {
+    /// Returns whether this is a job in which an image can be built.
+    pub fn is_build_job(&self) -> bool {
+        let is_limited = self.run.resources.memory_bytes > 0 && self.run.pod.is_none();
+        self.run.image == BUILDER_IMAGE && is_limited && self.policy.is_job() && self.policy.settings.job_stdin()
+    }
 }
 
 impl StoredImage {

@@ -9,8 +9,8 @@ pub const PROTOCOL_REVISION_KEY: &str = "protocol";
 
 /// Counts the compatible additions to the agent protocol. Revision 2 adds [`crate::protocol::ToAgent::Pull`], and
 /// revision 3 the queries that copy and measure volumes. Revision 4 attaches to a job's input, and lists snapshots by
-/// name. Revision 5 encrypts dumps, archives and WAL.
-pub const PROTOCOL_REVISION: u32 = 5;
+/// name. Revision 5 encrypts dumps, archives and WAL. Revision 6 builds images.
+pub const PROTOCOL_REVISION: u32 = 6;
 
 /// How long a failure still describes the app after its retry was due. The planner retries at once if it still needs
 /// the node.
@@ -143,6 +143,11 @@ impl NodeDescription {
     /// Returns whether its agent applies [`crate::protocol::DeliveredDefaults::data_key`].
     pub fn encrypts_backups(&self) -> bool {
         self.protocol_revision() >= 5
+    }
+
+    /// Returns whether its agent can build images.
+    pub fn builds_images(&self) -> bool {
+        self.protocol_revision() >= 6
     }
 
     fn protocol_revision(&self) -> u32 {

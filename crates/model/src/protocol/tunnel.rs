@@ -2,14 +2,18 @@
 //!
 //! They use the messages of an exec session. [`super::FromExec::Ended`] confirms that all data has arrived.
 
-use crate::InstanceId;
+use crate::{AppId, Blob, InstanceId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// The name of the copied file or directory in the tar archive of a copy.
 pub const ARCHIVE_ROOT: &str = "data";
 
 /// How a session with [`TunnelTarget::Stdin`] is recorded in the log.
 pub const ATTACH_COMMAND: &str = "ekiden run (input)";
+
+/// How a session with [`TunnelTarget::Build`] is recorded in the log.
+pub const BUILD_COMMAND: &str = "ekiden build";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TunnelQuery {
@@ -29,11 +33,22 @@ pub enum TunnelTarget {
     Upload { path: String, name: Option<String> },
     /// The standard input of a job that keeps it open. A terminal also sends its output, from the first byte.
     Stdin { is_terminal: bool },
+    /// Builds an image for `app` in a job, reading no other images than `images`. The input is a line of JSON and the
+    /// packed files. The build's output arrives on stderr, and then a [`BuiltImage`] as one JSON message on stdout.
+    Build { app: AppId, images: BTreeSet<String> },
+}
+
+/// The result of a build. Its node keeps the blobs until the session ends.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BuiltImage {
+    /// The exact text of the image's configuration.
+    pub config: String,
+    pub blobs: Vec<Blob>,
 }
 
 impl TunnelTarget {
-    /// Returns whether the node must allow exec. Input gives a user no more than choosing the job's command did.
+    /// Returns whether the node must allow exec. Input or a build gives a user no more than choosing a job's command.
     pub const fn needs_exec(&self) -> bool {
-        !matches!(self, Self::Stdin { .. })
+        !matches!(self, Self::Stdin { .. } | Self::Build { .. })
     }
 }

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-pub use model::{LOCAL_REGISTRY, is_uploaded_image, oci_architecture};
+pub use model::{BUILDER_IMAGE, LOCAL_REGISTRY, is_uploaded_image, oci_architecture};
 
 /// Response of `GET /v3/images`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -14,6 +14,9 @@ pub struct ImageList {
     /// Why the cluster cannot accept uploads. Absent if it can.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cannot_upload: Option<String>,
+    /// Whether the nodes can build images.
+    #[serde(default)]
+    pub can_build: bool,
 }
 
 /// An uploaded image.
@@ -46,7 +49,7 @@ pub struct UploadRequest {
     pub configs: Vec<String>,
 }
 
-/// A server's message during an upload, as JSON text.
+/// A server's message during an upload or a build, as JSON text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum UploadReply {
@@ -54,6 +57,8 @@ pub enum UploadReply {
     Missing(Vec<String>),
     /// The image is stored.
     Stored { image: String, nodes: Vec<String> },
+    /// A node has built the image, and it is stored. An upload of `config` needs no blobs.
+    Built { image: String, config: String },
     /// Why the image was not stored.
     Failed(String),
 }

@@ -6,9 +6,8 @@ mod output;
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::client::stream::Stream;
+use crate::client::temp_group::TempGroup;
 use crate::commands::change::{self, Accepted, Wait};
-use crate::commands::delivery::env;
-use crate::commands::deploying::deploy;
 use crate::commands::inspect::logs::Logs;
 use crate::error::{Error, Kind, Result};
 use crate::progress::SeenReasons;
@@ -21,7 +20,7 @@ use serde_json::{Map, Value, json};
 use std::time::Duration;
 use wire::settings::AppSettings;
 use wire::v2::{AppSingle, DeploymentResult};
-use wire::v3::{AppSummary, DeployResponse, Deployment, EnvironmentList, JobRun};
+use wire::v3::{AppSummary, Deployment, JobRun};
 
 /// How long a detached run stays available after its timeout.
 const RETENTION: Duration = Duration::from_hours(24);
@@ -131,30 +130,15 @@ impl Run {
         let of = text::app_id(&self.id);
         let (_, value) = session.request::<AppSingle>(Request::get(format!("/v2/apps{of}"))).await?;
         let (around, name) = of.rsplit_once('/').unwrap_or(("", &of));
-        let group = format!("{around}/run-{}", &deploy::random_key()[..8]);
-        let id = format!("{group}/{name}");
         let mut definition = self.definition(&value["app"])?;
-        definition.insert("id".to_owned(), id.clone().into());
         input.prepare(&mut definition);
         if self.allow_base_migration {
             wire::settings::set(&mut definition, &AppSettings::DECLARED.job_allows_base_migration, "true");
         }
-        let (list, _) = session.request::<EnvironmentList>(Request::get("/v3/environments")).await?;
-        // Environments cannot be nested. A group inside one is removed with it.
-        let is_nested = list.environments.iter().any(|it| of.starts_with(&format!("{}/", it.path)));
-        let place = TempGroup { group, is_nested };
-        if !is_nested {
-            env::put_beside(session, &place.group, &of, self.timeout + RETENTION).await?;
-        }
-        let body = Map::from_iter([("apps".to_owned(), json!([definition]))]);
-        let deployed = session.request::<DeployResponse>(deploy::request(&body, deploy::random_key())).await;
-        let deployment = match deployed {
-            Ok((it, _)) => it.deployment,
-            Err(err) => {
-                place.remove(session).await?;
-                return Err(err);
-            }
-        };
+        let place = TempGroup::create(session, around, Some(&of), self.timeout + RETENTION).await?;
+        let id = format!("{}/{name}", place.path);
+        definition.insert("id".to_owned(), id.clone().into());
+        let deployment = place.start(session, definition).await?;
         let result = DeploymentResult { deployment_id: deployment.id, version: deployment.version };
         Ok((place, Accepted::new(id, result, "started")))
     }
@@ -238,24 +222,6 @@ async fn get_with_retry<T: DeserializeOwned>(session: &Session<'_>, path: String
             }
             result => return result.map(|it| it.0),
         }
-    }
-}
-
-/// The temporary group of a one-off command.
-struct TempGroup {
-    group: String,
-    /// Whether it is inside an existing environment.
-    is_nested: bool,
-}
-
-impl TempGroup {
-    /// Removes the group.
-    async fn remove(&self, session: &Session<'_>) -> Result<()> {
-        if self.is_nested {
-            let request = Request::delete(format!("/v2/groups{}", self.group)).with_flag("force", true);
-            return session.request_optional::<Value>(request).await.map(drop);
-        }
-        session.request_empty(Request::delete(env::url(&self.group))).await
     }
 }
 

@@ -14,7 +14,6 @@ use crate::output::table::Cell;
 use crate::text;
 use clap::Subcommand;
 use serde_json::{Value, json};
-use std::time::Duration;
 use wire::v2::DeploymentResult;
 use wire::v3;
 
@@ -127,17 +126,6 @@ fn print_shared(session: &mut Session<'_>, environment: &v3::Environment) {
     }
     if environment.allow_base_migration {
         session.note(&format!("its jobs and release commands may change the data of {base}"));
-    }
-}
-
-/// Creates or extends a temporary environment whose apps reach whatever `app` reaches.
-pub(crate) async fn put_beside(session: &Session<'_>, path: &str, app: &str, ttl: Duration) -> Result<()> {
-    let plain = v3::EnvironmentRequest { ttl: Some(format!("{}s", ttl.as_secs())), ..Default::default() };
-    let shared = v3::EnvironmentRequest { network_of: Some(app.to_owned()), ..plain.clone() };
-    match put(session, path, &shared).await {
-        // An older server rejects the field, and isolates nothing.
-        Err(err) if err.violations.iter().any(|it| it.0 == "/networkOf") => put(session, path, &plain).await.map(drop),
-        result => result.map(drop),
     }
 }
 

@@ -1,6 +1,6 @@
 //! `ekiden build`.
 
-use crate::builds::Builds;
+use crate::builds::{BuildOn, BuildOptions, Builds, Placement};
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
 use crate::manifest::file::{self, AppFileOptions};
@@ -20,6 +20,8 @@ pub struct Build {
     /// Push each image to the registry that the app's `image` names, or else upload it to the cluster
     #[arg(long)]
     push: bool,
+    #[command(flatten)]
+    placement: Placement,
 }
 
 const AFTER_HELP: &str = "\
@@ -41,6 +43,12 @@ impl Build {
             let err = Error::new(Kind::Invalid, format!("nothing to build in {}", files.join(", ")));
             return Err(err.hint("add `build: .` to an app"));
         }
+        if self.placement.build_on == Some(BuildOn::Node) && !self.push {
+            return Err(
+                Error::new(Kind::Usage, "a build on a node stores its image in the cluster").hint("add `--push`")
+            );
+        }
+        let builds = builds.with_options(&BuildOptions { no_build: false, no_push: false, placement: self.placement });
         let images = if self.push { builds.run_and_push(session).await? } else { builds.run(session).await? };
         if session.is_json() {
             return session.json(&json!({ "images": images, "pushed": self.push }));

@@ -76,7 +76,7 @@ The file is an app's complete definition: omitted fields revert to their default
 and either all are accepted or none. With a version 2 app file, it replaces a failing deployment of the same apps, \
 and --wait waits up to two minutes for any other.
 
-Apps that have `build` are built with the Docker CLI first, and pushed if their `image` names a registry. Otherwise \
+Apps that have `build` are built first, here or on a node, and pushed if their `image` names a registry. Otherwise \
 the layers that the cluster lacks are uploaded to it. With --no-build, they run the tag in `image` if it names a \
 registry, and otherwise keep the image that they have.
 

@@ -294,3 +294,17 @@ async fn a_plan_does_not_call_an_app_unchanged_that_would_be_built() {
     }
     assert_exit(&fake.run_as(&project.user, "plan --no-build").await, "/web  unchanged\n", 0);
 }
+
+#[tokio::test]
+async fn other_architecture_prefers_a_node_and_falls_back_to_this_machine() {
+    for (option, tries_node, n_local_builds) in
+        [("", true, 1), (" --build-on node", true, 0), (" --build-on client", false, 1)]
+    {
+        let project = Project::new(WITHOUT_REGISTRY, &[]);
+        let fake = cluster("OTHER").on("GET /v3/images", 200, json!({ "images": [], "canBuild": true }));
+        let seen = fake.run_as(&project.user, &format!("deploy{option}")).await;
+        // The project's Dockerfile is empty.
+        assert_eq!(seen.contains("the Dockerfile"), tries_node, "{seen}");
+        assert_eq!(project.calls("build|").len(), n_local_builds, "{seen}");
+    }
+}

@@ -78,6 +78,8 @@ impl PreviewBuild {
         }
         check(session, path, request).await?;
         let builds = builds.owned_by(|app| format!("{path}/{}", names[app]));
+        // A job inside the preview would take its path before it exists, and could reach the base's apps afterwards.
+        let builds = builds.with_jobs_in(path.rsplit_once('/').unwrap_or_default().0);
         for (app, image) in builds.run_for_cluster(session, Push::UniqueTag).await? {
             request.apps.entry(names[&app].clone()).or_default().image = Some(image);
         }

@@ -5,6 +5,7 @@ use super::load::{Requests, Source};
 use super::readings::{ResponseStats, readings};
 use crate::client::remote::Request;
 use crate::client::session::Session;
+use crate::client::temp_group::put_environment;
 use crate::commands::change;
 use crate::commands::delivery::env;
 use crate::commands::delivery::perf::blocks::{Sides, with_heartbeat};
@@ -77,7 +78,7 @@ impl Copies {
 
     /// Creates the environment or extends its lifetime.
     async fn renew(&self, session: &Session<'_>) -> Result<()> {
-        env::put_beside(session, &self.group, &self.app, ENVIRONMENT_TTL).await
+        put_environment(session, &self.group, Some(&self.app), ENVIRONMENT_TTL).await
     }
 
     async fn deploy(&self, session: &mut Session<'_>, apps: &[&Map<String, Value>]) -> Result<()> {

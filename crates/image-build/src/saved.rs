@@ -16,14 +16,14 @@ const BUFFER_BYTES: usize = 256 << 10;
 
 /// A saved image.
 #[derive(Debug)]
-pub(super) struct SavedImage {
+pub struct SavedImage {
     file: File,
     /// The exact text of its configuration.
-    pub(super) config: String,
-    pub(super) architecture: String,
+    pub config: String,
+    pub architecture: String,
     /// The files of its layers, by the digest of their uncompressed content.
     layers: BTreeMap<String, Extent>,
-    config_digest: String,
+    pub config_digest: String,
 }
 
 /// The place of a file in the archive.
@@ -41,7 +41,7 @@ struct Manifest {
 }
 
 impl SavedImage {
-    pub(super) fn read(mut file: File) -> io::Result<Self> {
+    pub fn read(mut file: File) -> io::Result<Self> {
         file.rewind()?;
         let mut files = BTreeMap::new();
         for entry in tar::Archive::new(&file).entries_with_seek()? {
@@ -70,16 +70,16 @@ impl SavedImage {
         Ok(Self { layers: layers.collect(), file, config, architecture, config_digest })
     }
 
-    pub(super) fn layer_digests(&self) -> impl Iterator<Item = &String> {
+    pub fn layer_digests(&self) -> impl Iterator<Item = &String> {
         self.layers.keys()
     }
 
-    pub(super) fn has(&self, digest: &str) -> bool {
+    pub fn has(&self, digest: &str) -> bool {
         digest == self.config_digest || self.layers.contains_key(digest)
     }
 
     /// Writes a layer or the configuration, compressed with zstd.
-    pub(super) fn compress(&self, digest: &str, output: impl Write) -> io::Result<()> {
+    pub fn compress(&self, digest: &str, output: impl Write) -> io::Result<()> {
         let mut encoder = zstd::Encoder::new(output, COMPRESSION_LEVEL)?;
         // Lets a node notice a damaged file while it reads it.
         encoder.include_checksum(true)?;
