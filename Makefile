@@ -197,7 +197,7 @@ deb-test: build ## Install, use, upgrade and purge a debug package on a clean De
 	scripts/deb-test "$$(COMPRESSION=none scripts/deb target/deb-test/ekiden)"
 
 ssh-setup: build ## Create, maintain, upgrade and restore a cluster over SSH on clean Debian systems, and interrupt the set-up (needs root)
-	scripts/setup build package lab machine docker curl jq openssl pebble minio rclone age consul dig
+	scripts/setup build package lab machine docker curl jq openssl pebble knot minio rclone age consul dig
 	scripts/stack-images
 	tests/lab/setup/packages
 	tests/lab/setup/interruptions

@@ -49,11 +49,11 @@ is_healthy() {
     return 1
 }
 
-# Starts four hosts. Host c has an nftables firewall, and the others have ufw.
+# Starts four hosts. Host c has an nftables firewall, and the others have ufw. Hosts b and d run Debian 13.
 start_lab() {
     [ -e "$packages/old.deb" ] || fail "$packages has no packages; run tests/lab/setup/packages"
     "$servers" down
-    FIREWALL="ufw ufw nftables" "$servers" up 4
+    DEBIAN="bookworm trixie" FIREWALL="ufw ufw nftables" "$servers" up 4
     mkdir "$work"
 }
 

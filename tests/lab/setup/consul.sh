@@ -60,7 +60,7 @@ enable_consul() {
     set_up_consul client tests/lab/setup/kill-when group "test -e '$LAB/a/disk/lib/ekiden-consul/node-id'"
     set_up_consul client
     expect containers "$before" "$(containers)"
-    client env --chdir="$work/notes" "$packages/ekiden" apply --yes --wait
+    apply
     touch "$work/has-consul"
 }
 
@@ -69,6 +69,7 @@ step_consul() {
     for host in a b c d; do offer_consul "$host"; done
     under_load enable_consul
     expect "failed requests" 0 "$failed"
+    eventually 300 has_no_problems
     expect "the database in Consul" "" "$(look_up a b db-notes)"
     expect "a registration without a token" 403 "$(consul_status a -X PUT --data '{"Name": "x"}' localhost:8500/v1/agent/service/register)"
     expect "Consul's API in the private network" 000 "$(consul_status a "$("$servers" private a):8500/v1/status/leader")"
@@ -95,7 +96,7 @@ step_consul_join() {
     if output=$(ekiden "${command[@]}" --network 10.0.0.0/24 2>&1); then fail "Consul was set up without a token"; fi
     [[ $output == *--consul-token-file* ]] || fail "$output"
     ekiden "${command[@]}" --consul-token-file "$work/consul-token"
-    load_database_images d
+    load_images d
     printf '%s\n' 'version: 2' 'id: /second' 'image: ekiden-test-redis:1' 'mem: 64MiB' 'ports: { redis: 6379 }' >"$work/second.yaml"
     ekiden deploy --yes --wait "$work/second.yaml"
     output=$(look_up a b second)

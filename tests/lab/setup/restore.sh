@@ -16,7 +16,7 @@ is_clean() { on "$1" sh -c '! command -v ekiden && ! ls -d /etc/ekiden /var/lib/
 renew_host() {
     "$servers" reset "$1"
     on "$1" sh -c 'apt-get update && apt-get install --yes docker.io' >"$work/docker-$1.log" 2>&1
-    load_database_images "$1"
+    load_images "$1"
     offer_consul "$1"
 }
 
