@@ -42,6 +42,8 @@ allow_docker_cgroups() {
     cat >"$1/etc/systemd/system/docker.service.d/cgroups.conf" <<'END'
 [Service]
 ExecStartPre=-/bin/sh -c 'findmnt -rn -t cgroup -o TARGET | xargs -r -n 1 mount -o remount,bind,rw'
+# /proc/sys is read-only too, where Docker 26 disables IPv6 for each container.
+Environment=DOCKER_ALLOW_IPV6_ON_IPV4_INTERFACE=1
 END
 }
 
