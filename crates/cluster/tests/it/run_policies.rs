@@ -67,6 +67,7 @@ fn quota_covers_the_group_and_names_largest_apps() {
 #[test]
 fn build_may_read_only_the_images_that_an_app_may_run() {
     let mut cluster = Cluster::with_nodes(0);
+    cluster.submit(Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
     let mut job = image(app("/pay/run-1/build", 1), BUILDER_IMAGE);
     let refusal = |cluster: &Cluster, job: &AppSpec, image: &str| {
         cluster.state.build_refusal(job, &[image.to_owned()].into()).unwrap_or_default()

@@ -1,3 +1,5 @@
+//! Tests of the plans for Dockerfiles.
+
 use super::*;
 
 const STAGES: &str = "\
