@@ -3899,7 +3899,7 @@ export interface Import {
 export interface ImportRequest {
   /** The snapshot to load: `/staging-db` for the latest, or `/staging-db@2026-12-24T13:05:00.000Z`. */
   snapshot?: string;
-  /** Restore a continuous backup to this time, such as `2026-12-24T13:05:00Z`. `snapshot` then names its source, which defaults to the app, or to the original of a preview's app. */
+  /** Restore a continuous backup to this time, such as `2026-12-24T13:05:00Z`. `snapshot` then names its source, which defaults to the app, or to the original of a preview's app. `latest` is the end of its archive. */
   at?: string;
   /** Load the snapshot that was last imported, or else the one that the app's definition names. */
   reset?: boolean;
@@ -4081,6 +4081,8 @@ export interface ImageList {
   images: Image[];
   /** Why the cluster cannot accept uploads. Absent if it can. */
   cannotUpload?: string;
+  /** Whether the nodes can build images. */
+  canBuild: boolean;
 }
 
 /** An uploaded image. */
