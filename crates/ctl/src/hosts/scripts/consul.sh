@@ -47,7 +47,7 @@ start_consul() {
     systemctl daemon-reload
     quietly systemctl enable ekiden-consul
     [ "$(cat $consul_config/.started 2>/dev/null)" = "$1" ] && action=start || action=restart
-    quietly systemctl $action ekiden-consul || true
+    quietly systemctl "$action" ekiden-consul || true
     check_unit ekiden-consul
     put_consul_file .started "$1"
 }
