@@ -12,6 +12,7 @@ const LEAST: Size = Size { cpus: 0.1, mib: 256.0 };
 
 /// Where images are built.
 #[derive(Clone, Copy, Debug, Default, Args)]
+#[expect(clippy::struct_field_names, reason = "they name the flags")]
 pub(crate) struct Placement {
     /// Where to build images [default: a node if this machine has no Docker or another architecture]
     #[arg(long, value_name = "PLACE", env = "EKIDEN_BUILD_ON", hide_env_values = true)]

@@ -25,7 +25,7 @@ use wire::v3::{CopyRequest, EnvironmentRequest};
 #[derive(Clone, Debug, Subcommand)]
 pub enum Preview {
     /// Create or update a preview of the apps that a pull request changes
-    Up(up::Up),
+    Up(Box<up::Up>),
     /// List previews and when they expire
     #[command(alias = "ls")]
     List(list::List),

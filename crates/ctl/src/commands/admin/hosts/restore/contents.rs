@@ -91,7 +91,9 @@ impl Report {
 
     /// Adds the faults that an earlier run has found in the store, and returns all of them.
     pub(super) fn add_store_faults(&mut self, earlier: Vec<String>) -> &BTreeSet<String> {
-        earlier.into_iter().for_each(|fault| self.record_store_fault(fault));
+        for fault in earlier {
+            self.record_store_fault(fault);
+        }
         &self.store_faults
     }
 
