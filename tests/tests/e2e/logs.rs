@@ -152,7 +152,7 @@ fn exited_container_log_is_complete() {
 }
 
 #[test]
-fn logs_are_kept_for_an_hour_and_expire_after_a_day() {
+fn logs_are_kept_over_a_weekend_and_expire_after_a_week() {
     if !have(&[Tool::Docker, Tool::Faketime]) {
         return;
     }
@@ -173,7 +173,7 @@ fn logs_are_kept_for_an_hour_and_expire_after_a_day() {
         left => Err(format!("{left:?}")),
     });
 
-    world.restart_with_clock_ahead("1h");
+    world.restart_with_clock_ahead("72h");
     world.wait_for_nodes(2);
     eventually("both nodes return their lines", seconds(20), || {
         let found = text(&cluster, &format!("app={APP}&grep=long-ago"));
@@ -185,12 +185,12 @@ fn logs_are_kept_for_an_hour_and_expire_after_a_day() {
     assert_eq!(text(&cluster, &format!("app={APP}&since=30m")), "", "nothing was written since");
     assert_eq!(text(&cluster, &format!("app={APP}&grep=long-ago&download=plain")).lines().count(), 2);
 
-    world.restart_with_clock_ahead("25h");
-    world.wait_for_nodes(2);
-    eventually("day-old logs are deleted", seconds(60), || {
-        let left = text(&cluster, &format!("app={APP}"));
-        if left.is_empty() { Ok(()) } else { Err(left) }
-    });
+    // The API also returns no lines until the agents have reconnected, so only the files show the deletion.
+    let dirs = ["first", "second"].map(|agent| world.scratch.path(agent).join("logs/logs_web"));
+    let n_files = || dirs.iter().flat_map(std::fs::read_dir).flatten().count();
+    assert!(n_files() >= 2);
+    world.restart_with_clock_ahead("169h");
+    eventually("week-old logs are deleted", seconds(60), || if n_files() == 0 { Ok(()) } else { Err(n_files()) });
 }
 
 /// Returns the contents of the log files in a directory.
