@@ -15,6 +15,7 @@ is_clean() { on "$1" sh -c '! command -v ekiden && ! ls -d /etc/ekiden /var/lib/
 # Replaces a host with a new one. It gets Docker early, because the database's images cannot be pulled.
 renew_host() {
     "$servers" reset "$1"
+    on "$1" sh -c 'mkdir -p /etc/docker && cat >/etc/docker/daemon.json' <<<'{ "live-restore": true }'
     on "$1" sh -c 'apt-get update && apt-get install --yes docker.io' >"$work/docker-$1.log" 2>&1
     load_images "$1"
     offer_consul "$1"
