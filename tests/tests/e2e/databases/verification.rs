@@ -94,6 +94,11 @@ fn a_dump_that_cannot_be_restored_is_reported_and_the_verified_one_stays() {
     project.dev.restart();
     wait_for_cleanup(&project);
     assert_eq!(wait_for_verification(&project, "passed")["last"], passed);
+    // The leader keeps its claim for as long as the request could still be on its way.
+    eventually("the interrupted verification ends", seconds(60), || {
+        let active = project.run("operation list");
+        if active.contains("verification") { Err(active) } else { Ok(()) }
+    });
 
     sql(&project, "DROP TABLE wait; CREATE ROLE tenant; CREATE TABLE docs (); CREATE POLICY own ON docs TO tenant");
     let mut backups = std::collections::BTreeSet::new();
