@@ -56,7 +56,7 @@ impl<'a> NodeBuild<'a> {
         Ok(Self { job, request, plans })
     }
 
-    /// Builds the image, and stores it for each app. Its jobs run in `group`, or else beside the first app.
+    /// Builds the image, and stores it for each app. Its jobs run in `group`, or else in the first app's group.
     pub(super) async fn run(
         &self,
         session: &mut Session<'_>,

@@ -17,10 +17,10 @@ pub(crate) struct Placement {
     /// Where to build images [default: a node if this machine has no Docker or another architecture]
     #[arg(long, value_name = "PLACE", env = "EKIDEN_BUILD_ON", hide_env_values = true)]
     pub(crate) build_on: Option<BuildOn>,
-    /// The memory limit of a build on a node [default: 2GiB, or what is free]
+    /// The memory limit of a build on a node [default: 2GiB, or less on a busy node]
     #[arg(long, value_name = "SIZE", env = "EKIDEN_BUILD_MEM", hide_env_values = true, value_parser = mebibytes)]
     build_mem: Option<f64>,
-    /// The CPU limit of a build on a node [default: 1, or what is free]
+    /// The CPU limit of a build on a node [default: 1, or less on a busy node]
     #[arg(long, value_name = "CORES", env = "EKIDEN_BUILD_CPUS", hide_env_values = true, value_parser = cores)]
     build_cpus: Option<f64>,
 }
